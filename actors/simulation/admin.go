@@ -95,8 +95,12 @@ func (a *admin) prepare(then func()) {
 		{topicTrimmed, topicPartitions, []metafsm.Override{{Key: "retention.bytes", Value: "3000"}}},
 	}
 	if a.c.w.weather.transactions {
+		var input []metafsm.Override
+		if a.c.w.weather.compact {
+			input = compacted
+		}
 		topics = append(topics,
-			topicSpec{handlers.TransactionsTopic, txnPartitions, compacted}, topicSpec{topicInput, topicPartitions, nil}, topicSpec{topicCopies, topicPartitions, nil})
+			topicSpec{handlers.TransactionsTopic, txnPartitions, compacted}, topicSpec{topicInput, topicPartitions, input}, topicSpec{topicCopies, topicPartitions, nil})
 	}
 	a.createAll(topics, then)
 }

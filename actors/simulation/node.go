@@ -181,7 +181,7 @@ func (n *node) options() *core.Options {
 		Controller:   controller.Options{FenceAfter: 2 * time.Second},
 		Membership:   membership.Options{Settle: 500 * time.Millisecond},
 		Mover:        mover.Options{ChunkBytes: 2 << 10},
-		Retention:    retention.Options{Interval: 300 * time.Millisecond, Metrics: retentionMetrics},
+		Retention:    retention.Options{Interval: 300 * time.Millisecond, ForgetAborted: 1, Metrics: retentionMetrics},
 		Cleaner:      retention.CleanerOptions{Interval: 300 * time.Millisecond, Logger: log},
 		Queue:        commit.Options{Metrics: commitMetrics, EntryBytes: 600, WindowBytes: 3000, WindowEntries: 5, Eager: 2},
 

@@ -42,6 +42,7 @@ func TestPlantedBugsOfTransactionsAreCaught(t *testing.T) {
 		{planted.DecisionReversed, ""},
 		{planted.StableAhead, ""},
 		{planted.AbortedMissed, ""},
+		{planted.ForgottenRead, ""},
 		{planted.PendingDropped, ""},
 		{planted.OffsetsBehind, ""},
 	})

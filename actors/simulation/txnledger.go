@@ -195,10 +195,10 @@ func readCommitted(v *partlog.View, from, to int64, maxBytes int) (out []record,
 	var read partlog.Read
 	defer read.Release()
 	for next = from; next < min(to, v.LastStable()); {
-		if err := v.Read(&read, next, maxBytes, true, v.LastStable()); err != nil {
+		rows, err := v.ReadCommitted(&read, nil, next, maxBytes, true)
+		if err != nil {
 			return nil, next, err
 		}
-		rows := v.AbortedIn(nil, next, read.Next)
 		slices.SortFunc(rows, func(a, b batch.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
 		if out, err = appendCommitted(out, from, &read, rows); err != nil {
 			return nil, next, err

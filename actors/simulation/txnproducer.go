@@ -112,7 +112,8 @@ func (x *txnProducer) write(tp txnfsm.TopicPartition, values []uint64) bool {
 		Transactional: true, Producer: &batch.Producer{ID: x.self.ID, Epoch: x.self.Epoch, BaseSequence: x.seqs[tp]},
 	})
 	for _, value := range values {
-		if err := b.Append(w.sim.Now().UnixMilli(), nil, binary.BigEndian.AppendUint64(nil, value)); err != nil {
+		unique := binary.BigEndian.AppendUint64(nil, value) // compaction keeps all that is committed
+		if err := b.Append(w.sim.Now().UnixMilli(), unique, unique); err != nil {
 			panic(err)
 		}
 	}

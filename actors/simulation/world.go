@@ -45,6 +45,7 @@ type weather struct {
 	proposals, messages, clocks     bool
 	operate                         bool // nodes come and go
 	transactions                    bool // or the cluster is of a level without them
+	compact                         bool // what transactions write
 	netDelay                        time.Duration
 	segments                        int64 // bytes
 	checkpoint                      time.Duration
@@ -70,6 +71,7 @@ func newWorld(seed uint64, opts Options) *world {
 			clocks:       coin(),
 			operate:      coin(),
 			transactions: draw.IntN(4) > 0,
+			compact:      coin(),
 		},
 	}
 	w.sim = runtime.NewSim(seed, runtime.SimOptions{

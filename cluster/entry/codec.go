@@ -17,6 +17,7 @@ import "encoding/binary"
 //	set level          level uv
 //	prepare            partition uv | start offset uv | epoch base uv
 //	import             partition uv | length uv | batch
+//	forget aborted     partition uv | below uv
 //
 // An appended batch has the base offset and the leader epoch that its leader
 // expected, or any other: apply assigns them.
@@ -82,6 +83,10 @@ func (p Prepare) appendBody(dst []byte) []byte {
 
 func (i Import) appendBody(dst []byte) []byte {
 	return append(appendPair(dst, i.Partition, uint64(len(i.Batch))), i.Batch...)
+}
+
+func (f ForgetAborted) appendBody(dst []byte) []byte {
+	return appendPair(dst, f.Partition, uint64(f.Below))
 }
 
 func appendPair(dst []byte, a, b uint64) []byte {

@@ -238,6 +238,9 @@ func (it *Iterator) decode() (err error, known bool) {
 	case KindImport:
 		it.imports = readImport(r)
 		return it.imports.check(), true
+	case KindForgetAborted:
+		it.control = control{r.Uvarint(), r.Int64()}
+		return it.ForgetAborted().check(), true
 	default:
 		return nil, false
 	}
@@ -281,6 +284,11 @@ func (it *Iterator) Import() Import { return it.imports }
 
 // Marker returns the current item of kind [KindMarker].
 func (it *Iterator) Marker() Marker { return it.marker }
+
+// ForgetAborted returns the current item of kind [KindForgetAborted].
+func (it *Iterator) ForgetAborted() ForgetAborted {
+	return ForgetAborted{it.control.partition, it.control.value}
+}
 
 // SetLevel returns the current item of kind [KindSetLevel].
 func (it *Iterator) SetLevel() SetLevel { return SetLevel{uint32(it.control.value)} }

@@ -78,6 +78,8 @@ func collect(e *Entry) []any {
 			items = append(items, it.Prepare())
 		case KindImport:
 			items = append(items, it.Import())
+		case KindForgetAborted:
+			items = append(items, it.ForgetAborted())
 		case KindSetLevel:
 			items = append(items, it.SetLevel())
 		}
@@ -236,6 +238,7 @@ func TestBuilderRefusesAndStaysIntact(t *testing.T) {
 		"open at close":        {Open{Partition: 1, EpochBase: CloseForever}, ErrRange},
 		"close 0":              {Close{}, ErrRange},
 		"advance negative":     {AdvanceLogStart{Partition: 1, Offset: -1}, ErrRange},
+		"forget negative":      {ForgetAborted{Partition: 1, Below: -1}, ErrRange},
 		"expire negative":      {ExpireProducers{BeforeMs: -1}, ErrRange},
 		"unseal negative":      {Unseal{Partition: 1, EpochBase: -1}, ErrRange},
 		"prepare at close":     {Prepare{Partition: 1, EpochBase: CloseForever}, ErrRange},
@@ -306,6 +309,7 @@ func drawItem(t *rapid.T, label string) any {
 		}),
 		rapid.Custom(func(t *rapid.T) any { return Close{id.Draw(t, "id"), epoch.Draw(t, "base")} }),
 		rapid.Custom(func(t *rapid.T) any { return AdvanceLogStart{id.Draw(t, "id"), offset.Draw(t, "offset")} }),
+		rapid.Custom(func(t *rapid.T) any { return ForgetAborted{id.Draw(t, "id"), offset.Draw(t, "below")} }),
 		rapid.Custom(func(t *rapid.T) any {
 			return ExpireProducers{rapid.Uint64().Draw(t, "id"), offset.Draw(t, "before")}
 		}),

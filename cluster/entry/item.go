@@ -22,13 +22,14 @@ const (
 	KindSetLevel        Kind = 10
 	KindPrepare         Kind = 11
 	KindImport          Kind = 12
+	KindForgetAborted   Kind = 13 // from level 2 on
 )
 
 var kindNames = [...]string{
 	KindAppend: "append", KindFence: "fence", KindOpen: "open", KindClose: "close",
 	KindAdvanceLogStart: "advance log start", KindExpireProducers: "expire producers",
 	KindSeal: "seal", KindUnseal: "unseal", KindMarker: "marker", KindSetLevel: "set level",
-	KindPrepare: "prepare", KindImport: "import",
+	KindPrepare: "prepare", KindImport: "import", KindForgetAborted: "forget aborted",
 }
 
 // String returns the kind in words.
@@ -154,6 +155,13 @@ type Marker struct {
 	Commit           bool   // false aborts
 }
 
+// ForgetAborted drops the rows of the aborted transactions whose markers lie below an offset:
+// compaction has removed their records where the partition is led.
+type ForgetAborted struct {
+	Partition uint64
+	Below     int64
+}
+
 // SetLevel raises the shard's behaviour level (rule R5). It is alone in its
 // entry, so that a program that does not know the level can stop before it.
 type SetLevel struct {
@@ -171,6 +179,7 @@ func (Marker) kind() Kind          { return KindMarker }
 func (SetLevel) kind() Kind        { return KindSetLevel }
 func (Prepare) kind() Kind         { return KindPrepare }
 func (Import) kind() Kind          { return KindImport }
+func (ForgetAborted) kind() Kind   { return KindForgetAborted }
 
 // The checks run when an item is built and again when it is decoded, so that a
 // machine never sees a value that no builder could have written.
@@ -207,6 +216,8 @@ func (p Prepare) check() error {
 }
 
 func (i Import) check() error { return inRange(i.Partition != 0 && len(i.Batch) > 0) }
+
+func (f ForgetAborted) check() error { return inRange(f.Partition != 0 && f.Below >= 0) }
 
 func inRange(ok bool) error {
 	if !ok {

@@ -248,7 +248,10 @@ func durableOf(id uint64, p shardfsm.Partition) partlog.Durable {
 	for _, e := range p.Epochs() {
 		epochs = append(epochs, partlog.EpochStart{Epoch: e.Epoch, Start: e.Start})
 	}
-	return partlog.Durable{ID: id, LogStart: p.LogStart(), End: p.NextOffset(), StableEnd: p.LastStable(), Epochs: epochs, Aborted: p.Aborted()}
+	return partlog.Durable{
+		ID: id, LogStart: p.LogStart(), End: p.NextOffset(), StableEnd: p.LastStable(), Epochs: epochs,
+		Aborted: p.Aborted(), Forgotten: p.Forgotten(),
+	}
 }
 
 // replay applies the log from the checkpoint to Raft's last snapshot record.
@@ -365,6 +368,8 @@ func (d *Data) perform(it *shardfsm.ItemResult) error {
 		return d.settle(l, it)
 	case it.Kind == entry.KindAdvanceLogStart:
 		l.AdvanceStart(it.LogStart)
+	case it.Kind == entry.KindForgetAborted:
+		l.ForgetAborted(it.BaseOffset)
 	}
 	l.SetStable(it.LastStable)
 	return nil

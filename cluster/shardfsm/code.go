@@ -43,7 +43,7 @@ const (
 	// CodeStaleEpochBase says that the decision behind an item is older than the
 	// partition's assignment, or that its leader epoch would not rise (rule R2).
 	CodeStaleEpochBase
-	// CodeStaleLevel says that the shard's level is higher already.
+	// CodeStaleLevel says that the shard's level is higher already, or too low for the item.
 	CodeStaleLevel
 	// CodeImporting says that the partition has not arrived here yet (rule R17):
 	// it takes Import items alone.

@@ -145,9 +145,12 @@ func decodePartition(record []byte) (*partition, error) {
 	}
 	p.epochBase, p.logStart = r.Int32(), r.Int64()
 	p.next = p.logStart + int64(r.UpTo(uint64(math.MaxInt64-p.logStart)))
-	demand(&r, flags&^(partitionSealed|partitionImporting|partitionNamed) == 0 && p.id != 0 && (!p.sealed || !p.importing))
+	demand(&r, flags&^(partitionSealed|partitionImporting|partitionNamed|partitionForgot) == 0 && p.id != 0 && (!p.sealed || !p.importing))
 	decodeEpochs(&r, p)
 	decodeAborted(&r, p)
+	if flags&partitionForgot != 0 {
+		decodeForgotten(&r, p)
+	}
 	decodeProducers(&r, p, version)
 	demand(&r, version == 1 || p.producers.marked())
 	if r.Len() > 0 {
@@ -196,6 +199,14 @@ func decodeAborted(r *entry.Reader, p *partition) {
 		demand(r, back > 0 && (i == 0 || step > 0) && marker >= p.logStart && marker < p.next && row.LastStable <= marker+1)
 		p.txns.aborted = append(p.txns.aborted, row)
 	}
+}
+
+func decodeForgotten(r *entry.Reader, p *partition) {
+	if p.txns == nil {
+		p.txns = &txnTable{}
+	}
+	p.txns.forgotten = int64(r.UpTo(uint64(p.next)))
+	demand(r, p.txns.forgotten > p.logStart && p.txns.endedBelow(p.txns.forgotten) == 0)
 }
 
 // producerRecordMin is the shortest encoding of a producer in bytes.

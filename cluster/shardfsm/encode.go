@@ -20,6 +20,7 @@ const (
 	partitionSealed    = 1
 	partitionImporting = 2
 	partitionNamed     = 4 // sealed, and for which id is told
+	partitionForgot    = 8 // aborted transactions were forgotten, which begins at TxnLevel
 )
 
 // EncodeShard appends the shard-wide record to dst: everything except the
@@ -77,9 +78,10 @@ func (m *Machine) EncodeShard(dst []byte) []byte {
 //	| version | flags u8 | id uv | [sealed for | epoch base uv | log start uv | records uv      |
 //	| u8      |          |       | uv, flag 4] |               |              | (end-log start) |
 //	+---------+----------+-------+-------------+---------------+--------------+-----------------+
-//	| epochs uv | epochs ... | aborted uv | aborted ... | producers uv | producers  |
-//	+-----------+------------+------------+-------------+--------------+------------+
-//	flags:    1 = sealed, 2 = importing, 4 = sealed for an id
+//	| epochs uv | epochs ... | aborted uv | aborted ... | [forgotten  | producers uv | producers |
+//	|           |            |            |             | uv, flag 8] |              |           |
+//	+-----------+------------+------------+-------------+-------------+--------------+-----------+
+//	flags:    1 = sealed, 2 = importing, 4 = sealed for an id, 8 = aborted transactions were forgotten
 //	epoch:    epoch uv | start uv, each the difference to the row before
 //	aborted:  marker offset uv (difference to the row before) | marker - first offset uv |
 //	          producer id uv | last stable offset uv
@@ -108,6 +110,10 @@ func encodePartition(dst []byte, p *partition) []byte {
 	if p.sealedFor != 0 {
 		flags |= partitionNamed
 	}
+	forgotten := p.txns.forgottenBelow()
+	if forgotten != 0 {
+		flags |= partitionForgot
+	}
 	version := byte(1)
 	if p.producers.marked() {
 		version = 2
@@ -131,6 +137,9 @@ func encodePartition(dst []byte, p *partition) []byte {
 		before = row
 	}
 	dst = encodeAborted(dst, p.txns)
+	if forgotten != 0 {
+		dst = binary.AppendUvarint(dst, uint64(forgotten))
+	}
 	return encodeProducers(dst, p.producers, version)
 }
 

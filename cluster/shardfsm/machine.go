@@ -204,6 +204,8 @@ func (m *Machine) applyItem(it *entry.Iterator, out *Result, res *ItemResult) {
 	case entry.KindMarker:
 		mk := it.Marker()
 		m.applyMarker(&mk, out, res)
+	case entry.KindForgetAborted:
+		m.applyForget(it.ForgetAborted(), res)
 	case entry.KindPrepare:
 		m.applyPrepare(it.Prepare(), res)
 	case entry.KindImport:

@@ -103,6 +103,8 @@ func (x *model) expect(item any, got *ItemResult) {
 		code, base = x.ref.imports(item)
 	case entry.AdvanceLogStart:
 		code = x.ref.advance(item)
+	case entry.ForgetAborted:
+		code, base = x.ref.forget(item)
 	case entry.ExpireProducers:
 		code = x.ref.expire(item)
 	case entry.SetLevel:
@@ -183,7 +185,9 @@ func (x *model) compare() {
 		require.Equal(x.rt, p.next(), v.NextOffset())
 		require.Equal(x.rt, p.sealed, v.Sealed())
 		require.Equal(x.rt, p.epochs(), v.Epochs(), "epochs of %d", id)
-		require.True(x.rt, slices.Equal(p.aborted(), v.Aborted()), "want %v, got %v", p.aborted(), v.Aborted())
+		rows := slices.DeleteFunc(p.aborted(), func(row AbortedTxn) bool { return row.LastOffset < p.rowsFrom })
+		require.True(x.rt, slices.Equal(rows, v.Aborted()), "want %v, got %v", rows, v.Aborted())
+		require.Equal(x.rt, max(p.rowsFrom, p.logStart), max(v.Forgotten(), v.LogStart()))
 		var pids []int64
 		for info := range v.Producers() {
 			pids = append(pids, info.ID)
@@ -280,7 +284,13 @@ func (x *model) drawControl() any {
 	if p := x.ref.parts[id]; p != nil && rapid.Bool().Draw(x.rt, "current base") {
 		base = p.epochBase
 	}
-	switch rapid.IntRange(0, 9).Draw(x.rt, "kind") {
+	switch rapid.IntRange(0, 11).Draw(x.rt, "kind") {
+	case 10, 11:
+		f := entry.ForgetAborted{Partition: id}
+		if p := x.ref.parts[id]; p != nil {
+			f.Below = max(p.next()-rapid.Int64Range(-1, 8).Draw(x.rt, "left"), 0)
+		}
+		return f
 	case 0:
 		return entry.Close{Partition: id, EpochBase: base}
 	case 1:

@@ -137,6 +137,10 @@ func (v Partition) Aborted() []AbortedTxn {
 	return slices.Clip(v.p.txns.aborted)
 }
 
+// Forgotten returns the offset below which [Partition.Aborted] lacks transactions, 0 if it
+// lacks none; see [entry.ForgetAborted].
+func (v Partition) Forgotten() int64 { return v.p.txns.forgottenBelow() }
+
 // AbortedIn appends to dst the aborted transactions with records in
 // [from, to), as a read-committed fetch must name them.
 func (v Partition) AbortedIn(dst []AbortedTxn, from, to int64) []AbortedTxn {

@@ -35,6 +35,7 @@ type refPartition struct {
 	logStart, first int64
 	log             []refBatch
 	forgotten       map[int64]int // producers expired: their batches up to this index do not count
+	rowsFrom        int64         // aborted transactions that end below it are not listed
 }
 
 type reference struct {
@@ -392,6 +393,24 @@ func (r *reference) advance(a entry.AdvanceLogStart) Code {
 	}
 	p.logStart = max(p.logStart, a.Offset)
 	return CodeOK
+}
+
+func (r *reference) forget(f entry.ForgetAborted) (Code, int64) {
+	p, code := r.writable(f.Partition)
+	if code != CodeOK {
+		return code, -1
+	}
+	if r.level < TxnLevel {
+		return CodeStaleLevel, -1
+	}
+	from := int64(-1)
+	for _, row := range p.aborted() {
+		if row.LastOffset >= p.rowsFrom && row.LastOffset < f.Below {
+			p.rowsFrom = row.LastOffset + 1
+			from = p.rowsFrom
+		}
+	}
+	return CodeOK, from
 }
 
 func (r *reference) expire(e entry.ExpireProducers) Code {

@@ -87,7 +87,8 @@ type ItemResult struct {
 	LeaderEpoch int32  // for Batch, and of the partition at this point (rule R2)
 
 	// BaseOffset is the offset assigned to the batch; of a duplicate append the
-	// original one; -1 if the item appends nothing and is no duplicate append.
+	// original one; -1 if the item appends nothing and is no duplicate append. Of a
+	// ForgetAborted that has changed something it is [Partition.Forgotten].
 	BaseOffset int64
 	NextOffset int64 // the partition's end: high watermark once appended
 	LogStart   int64

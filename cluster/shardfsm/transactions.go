@@ -34,14 +34,32 @@ type openTxn struct {
 type txnTable struct {
 	open    []openTxn    // by first offset
 	aborted []AbortedTxn // by marker offset; never changed in place, only extended or replaced
+	// forgotten is the offset below which markers have no rows although they are above the
+	// log start; 0 if there are none.
+	forgotten int64
 }
 
-// trim drops the aborted transactions that end below the log start.
+func (t *txnTable) forgottenBelow() int64 {
+	if t == nil {
+		return 0
+	}
+	return t.forgotten
+}
+
+// trim drops what only records below the log start needed.
 func (t *txnTable) trim(logStart int64) {
 	if t == nil {
 		return
 	}
-	gone := sort.Search(len(t.aborted), func(i int) bool { return t.aborted[i].LastOffset >= logStart })
+	t.drop(logStart)
+	if t.forgotten <= logStart {
+		t.forgotten = 0
+	}
+}
+
+// drop drops the aborted transactions that end below an offset.
+func (t *txnTable) drop(below int64) {
+	gone := t.endedBelow(below)
 	switch {
 	case gone == len(t.aborted):
 		t.aborted = nil
@@ -49,6 +67,28 @@ func (t *txnTable) trim(logStart int64) {
 		t.aborted = slices.Clone(t.aborted[gone:])
 	default:
 		t.aborted = t.aborted[gone:]
+	}
+}
+
+// endedBelow returns how many aborted transactions end below an offset.
+func (t *txnTable) endedBelow(offset int64) int {
+	return sort.Search(len(t.aborted), func(i int) bool { return t.aborted[i].LastOffset >= offset })
+}
+
+// applyForget drops the rows of aborted transactions whose records compaction has removed.
+// Nothing else would: the log start of a compacted partition stays where it is.
+func (m *Machine) applyForget(f entry.ForgetAborted, res *ItemResult) {
+	p := m.writable(f.Partition, res)
+	switch {
+	case p == nil:
+	case m.level < TxnLevel:
+		res.Code = CodeStaleLevel
+	case p.txns != nil && p.txns.endedBelow(f.Below) > 0:
+		t := p.txns
+		t.forgotten = t.aborted[t.endedBelow(f.Below)-1].LastOffset + 1
+		t.drop(t.forgotten)
+		res.BaseOffset = t.forgotten
+		m.changed(p, res)
 	}
 }
 

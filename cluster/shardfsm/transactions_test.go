@@ -240,6 +240,37 @@ func TestMarkersOfOtherPartitions(t *testing.T) {
 	require.Equal(t, CodeSealed, d.one(marker(7, 0, 1, true)).Code)
 }
 
+// Rows go with what compaction has removed, and the state says how far, until the log start
+// has passed that. Below the level of transactions nothing happens (R5).
+func TestAbortedTransactionsAreForgotten(t *testing.T) {
+	d := led(t, 1)
+	for i := range int64(4) {
+		d.append(1, txn(10+i, 0, 0, 1)) // 2i
+		d.one(marker(10+i, 0, 1, false))
+	}
+	require.Equal(t, CodeStaleLevel, d.one(entry.ForgetAborted{Partition: 1, Below: 8}).Code)
+	d.one(entry.SetLevel{Level: TxnLevel})
+	for _, c := range []struct {
+		item      entry.Item
+		rows      int
+		forgotten int64
+	}{
+		{entry.ForgetAborted{Partition: 1, Below: 1}, 4, 0},
+		{entry.ForgetAborted{Partition: 1, Below: 5}, 2, 4},
+		{entry.ForgetAborted{Partition: 1, Below: 2}, 2, 4},
+		{entry.AdvanceLogStart{Partition: 1, Offset: 3}, 2, 4},
+		{entry.ForgetAborted{Partition: 1, Below: 100}, 0, 8},
+		{entry.AdvanceLogStart{Partition: 1, Offset: 8}, 0, 0},
+	} {
+		require.Equal(t, CodeOK, d.one(c.item).Code)
+		for _, m := range []*Machine{d.m, restored(t, d.m)} {
+			p, _ := m.Partition(1)
+			require.Len(t, p.Aborted(), c.rows, "%+v", c.item)
+			require.Equal(t, c.forgotten, p.Forgotten(), "%+v", c.item)
+		}
+	}
+}
+
 // The log start passes transactions: rows of vanished ones go, and the last
 // stable offset never lies below it.
 func TestAdvanceLogStartTrimsTransactions(t *testing.T) {

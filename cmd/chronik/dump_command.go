@@ -147,6 +147,9 @@ func itemOf(it *entry.Iterator) fields {
 	case entry.KindAdvanceLogStart:
 		a := it.AdvanceLogStart()
 		return fields{{"partition", a.Partition}, {"offset", a.Offset}}
+	case entry.KindForgetAborted:
+		f := it.ForgetAborted()
+		return fields{{"partition", f.Partition}, {"below", f.Below}}
 	case entry.KindExpireProducers:
 		x := it.ExpireProducers()
 		return fields{{"partition", x.Partition}, {"before", *timestampOf(x.BeforeMs)}}

@@ -140,7 +140,7 @@ func (l *Log) Settle(d Durable) error {
 		v.logStart = max(v.logStart, d.LogStart)
 		v.stable = max(min(d.StableEnd, v.end), v.logStart)
 		v.epochs = trimEpochs(slices.Clone(d.Epochs), v.logStart)
-		v.aborted = abortedFrom(d.Aborted, v.logStart)
+		v.aborted = abortedOf(&d, v.logStart)
 		return true
 	})
 	l.markDirty()

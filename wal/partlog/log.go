@@ -35,6 +35,7 @@ type Log struct {
 	// the writer lock.
 	emptied atomic.Uint64
 	sealed  atomic.Bool
+	recalls recalls
 
 	// generation is that of the newest segment that the cleaner made. Written
 	// when the directory is first looked at, then used by the cleaner only.

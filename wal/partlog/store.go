@@ -22,6 +22,7 @@ type Durable struct {
 	StableEnd int64 // last stable offset
 	Epochs    []EpochStart
 	Aborted   []batch.AbortedTxn // by LastOffset; must not change
+	Forgotten int64              // see Log.ForgetAborted
 }
 
 // Store holds the partition logs of one shard replica. See the package
@@ -146,7 +147,7 @@ func (s *Store) newLog(d *Durable) *Log {
 		stable:   min(d.StableEnd, d.End),
 		fileEnd:  d.End,
 		epochs:   trimEpochs(slices.Clone(d.Epochs), d.LogStart),
-		aborted:  abortedFrom(d.Aborted, d.LogStart),
+		aborted:  abortedOf(d, d.LogStart),
 	})
 	return l
 }

@@ -1,12 +1,5 @@
 package partlog
 
-import (
-	"slices"
-
-	"chronik/protocol/batch"
-	"chronik/wal/planted"
-)
-
 // View is what a partition's log was at one moment. It is immutable: all
 // methods are goroutine-safe and take no lock, except that the first read of
 // a partition's files after open looks at its directory.
@@ -34,20 +27,6 @@ func (v *View) HighWatermark() int64 { return v.end }
 // LastStable returns the last stable offset (KIP-98): records below it belong
 // to no open transaction.
 func (v *View) LastStable() int64 { return v.stable }
-
-// AbortedIn appends to dst the aborted transactions with records or markers in [from, to):
-// what a read-committed reader of that range has to know. They are those of the view, so
-// that none below its last stable offset is missing.
-func (v *View) AbortedIn(dst []batch.AbortedTxn, from, to int64) []batch.AbortedTxn {
-	if v.aborted == nil {
-		return dst
-	}
-	dst = batch.AbortedIn(dst, v.aborted.rows, from, to)
-	if planted.Is(planted.AbortedMissed) {
-		dst = slices.DeleteFunc(dst, func(row batch.AbortedTxn) bool { return row.FirstOffset < from })
-	}
-	return dst
-}
 
 // KnownBytes returns how many bytes of batches the view shows, without those in
 // segments that nobody has looked at since the store was opened. It reads no

@@ -61,6 +61,9 @@ const (
 	// AbortedMissed: readers are not told of aborted transactions that began before the offset
 	// from which they read.
 	AbortedMissed Bug = "aborted transaction missed that began earlier"
+	// ForgottenRead: a replica takes it for granted that it has no records of the aborted
+	// transactions that the leader has had forgotten.
+	ForgottenRead Bug = "records of forgotten transactions read"
 	// PendingDropped: a new coordinator of a group forgets offsets of open transactions.
 	PendingDropped Bug = "pending offsets dropped"
 	// OffsetsBehind: offsets are read before the group knows how their transaction has ended.

@@ -341,13 +341,10 @@ func (c *fetchCall) read(image *metafsm.Image, p *sessionPartition, out *protoco
 	if room <= 0 && !first || p.offset >= limit {
 		return nil
 	}
-	if err := v.Read(dst, p.offset, max(min(room, int(p.maxBytes)), 0), first, limit); err != nil {
+	if err := c.readRecords(v, p.offset, max(min(room, int(p.maxBytes)), 0), first, dst, out); err != nil {
 		return codeOf(err)
 	}
 	out.Records = dst.Bufs
-	if c.req.IsolationLevel == readCommitted {
-		c.listAborted(v, p.offset, dst, out)
-	}
 	return nil
 }
 
@@ -357,14 +354,19 @@ func (c *fetchCall) mayFollow() bool {
 	return a.mayToCluster(toActForCluster)
 }
 
-// listAborted names the aborted transactions of which the answer has records.
-func (c *fetchCall) listAborted(v *partlog.View, from int64, read *partlog.Read, out *protocol.FetchPartitionResponse) {
-	c.aborted = batch.AbortedWithin(v.AbortedIn(c.aborted[:0], from, read.Next), read.Bufs)
+// readRecords reads as far as the client's isolation level allows, and names the aborted
+// transactions of which the answer has records.
+func (c *fetchCall) readRecords(v *partlog.View, from int64, maxBytes int, first bool, dst *partlog.Read, out *protocol.FetchPartitionResponse) (err error) {
+	if c.req.IsolationLevel != readCommitted {
+		return v.Read(dst, from, maxBytes, first, v.HighWatermark())
+	}
+	c.aborted, err = v.ReadCommitted(dst, c.aborted, from, maxBytes, first)
 	for i := range c.aborted {
 		out.Aborted = append(out.Aborted, protocol.AbortedTransaction{
 			ProducerID: c.aborted[i].ProducerID, FirstOffset: c.aborted[i].FirstOffset,
 		})
 	}
+	return err
 }
 
 // leadership is what majorities said during one fetch.

@@ -31,6 +31,9 @@ type Options struct {
 	// than they should. It returns the time before which they did. nil: no producer is
 	// ever forgotten.
 	IdleLimit func(shardID uint64, beforeMs, latestMs int64) (int64, bool)
+	// ForgetAborted is for how many aborted transactions of a partition, whose records
+	// compaction has removed, it is worth an entry to have them forgotten; 0 means 1,024.
+	ForgetAborted int
 	// Settled tells if the time of day is known well enough to delete for it; nil: always.
 	Settled func() bool
 	// Go runs a pass; nil starts a goroutine. Simulations run it themselves.
@@ -73,6 +76,9 @@ func New(opts Options) *Actor {
 	}
 	if opts.ProducerInterval == 0 {
 		opts.ProducerInterval = 10 * time.Minute
+	}
+	if opts.ForgetAborted == 0 {
+		opts.ForgetAborted = 1024
 	}
 	if opts.Go == nil {
 		opts.Go = func(pass func()) { go pass() }
@@ -139,21 +145,17 @@ func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 
 func (a *Actor) pass(nowMs int64) {
 	for t := range a.opts.Image().Topics() {
-		if !t.Config.Deletes() {
-			continue
-		}
 		for i := range t.Partitions {
 			if a.ctx.Err() != nil {
 				return
 			}
-			a.advance(t, &t.Partitions[i], nowMs)
+			a.tend(t, &t.Partitions[i], nowMs)
 		}
 	}
 }
 
-// advance proposes a partition's new log start if this node leads it and
-// something may go.
-func (a *Actor) advance(t *metafsm.Topic, p *metafsm.Partition, nowMs int64) {
+// tend proposes what may go of a partition, if this node leads it.
+func (a *Actor) tend(t *metafsm.Topic, p *metafsm.Partition, nowMs int64) {
 	h := a.opts.Table.Get(p.ID)
 	if h == nil || !h.Role.Load().Ready {
 		return
@@ -163,12 +165,18 @@ func (a *Actor) advance(t *metafsm.Topic, p *metafsm.Partition, nowMs int64) {
 		return
 	}
 	v := l.View()
+	if n, below := v.Forgettable(); n >= a.opts.ForgetAborted {
+		h.Queue.Send(&commit.Op{Partition: p.ID, Control: entry.ForgetAborted{Partition: p.ID, Below: below}, Done: &a.opts.Metrics.forgot})
+	}
+	if !t.Config.Deletes() {
+		return
+	}
 	start := v.RetentionStart(nowMs, t.Config.RetentionMs, t.Config.RetentionBytes)
 	if start <= v.LogStart() {
 		return
 	}
 	h.Queue.Send(&commit.Op{
-		Partition: p.ID, Control: entry.AdvanceLogStart{Partition: p.ID, Offset: start}, Done: a.opts.Metrics,
+		Partition: p.ID, Control: entry.AdvanceLogStart{Partition: p.ID, Offset: start}, Done: &a.opts.Metrics.advanced,
 	})
 }
 
@@ -189,14 +197,14 @@ func (a *Actor) expire(now time.Time) {
 				return
 			}
 			if limit, any := a.opts.IdleLimit(h.Shard, before, latest); any {
-				h.Queue.Send(&commit.Op{Control: entry.ExpireProducers{BeforeMs: limit}, Done: a.opts.Metrics.expiry()})
+				h.Queue.Send(&commit.Op{Control: entry.ExpireProducers{BeforeMs: limit}, Done: &a.opts.Metrics.expired})
 			}
 		}
 	}
 }
 
-// Metrics of retention; they also receive the outcome of each proposal.
-type Metrics struct{ advanced, refused, expired prometheus.Counter }
+// Metrics of retention.
+type Metrics struct{ advanced, expired, forgot outcomes }
 
 // NewMetrics registers the metrics.
 func NewMetrics(reg prometheus.Registerer) *Metrics {
@@ -205,30 +213,22 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		reg.MustRegister(c)
 		return c
 	}
+	refused := counter("refused_total", "Proposals of retention that were not applied; a later pass tries again.")
 	return &Metrics{
-		advanced: counter("advanced_total", "Log starts moved forward."),
-		refused:  counter("refused_total", "Proposals of retention that were not applied; a later pass tries again."),
-		expired:  counter("producer_expiries_total", "Times that a shard has forgotten idle producers."),
+		advanced: outcomes{counter("advanced_total", "Log starts moved forward."), refused},
+		expired:  outcomes{counter("producer_expiries_total", "Times that a shard has forgotten idle producers."), refused},
+		forgot:   outcomes{counter("aborted_expiries_total", "Times that a compacted partition has forgotten aborted transactions."), refused},
 	}
 }
 
-// OpDone implements commit.Completer.
-func (m *Metrics) OpDone(op *commit.Op) {
-	m.count(op, m.advanced)
-}
+// outcomes counts what became of one kind of proposals.
+type outcomes struct{ applied, refused prometheus.Counter }
 
-func (m *Metrics) count(op *commit.Op, success prometheus.Counter) {
+// OpDone implements commit.Completer.
+func (o *outcomes) OpDone(op *commit.Op) {
 	if op.Result.Err == nil && op.Result.Code.Success() {
-		success.Inc()
+		o.applied.Inc()
 		return
 	}
-	m.refused.Inc()
+	o.refused.Inc()
 }
-
-// expiry receives the outcome of a proposal to forget producers.
-func (m *Metrics) expiry() commit.Completer { return (*expiryDone)(m) }
-
-type expiryDone Metrics
-
-// OpDone implements commit.Completer.
-func (m *expiryDone) OpDone(op *commit.Op) { (*Metrics)(m).count(op, m.expired) }

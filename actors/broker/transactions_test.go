@@ -95,6 +95,11 @@ func writeIn(r *raw, version int16, id string, pid int64, epoch int16, seq int32
 	req.Version, req.TransactionID, req.Acks, req.TimeoutMillis = version, &id, -1, 5000
 	topic, p := kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
 	topic.Topic, p.Records = "t", slices.Clone(built)
+	if version >= 13 {
+		describe := kmsg.NewPtrMetadataRequest()
+		describe.Version, describe.Topics = 12, []kmsg.MetadataRequestTopic{{Topic: &topic.Topic}}
+		topic.TopicID = ask[*kmsg.MetadataResponse](r, describe).Topics[0].TopicID
+	}
 	topic.Partitions = append(topic.Partitions, p)
 	req.Topics = append(req.Topics, topic)
 	return ask[*kmsg.ProduceResponse](r, req).Topics[0].Partitions[0].ErrorCode
@@ -174,7 +179,7 @@ func TestSecondProducerFencesTheFirst(t *testing.T) {
 	stable, end = ends(r)
 	require.Equal(t, []int64{2, 2}, []int64{stable, end}, "a record and its marker")
 
-	for _, version := range []int16{7, 10, 11, 12} { // 13 names topics by id
+	for _, version := range []int16{7, 10, 11, 12, 13} {
 		require.Equal(t, kerr.InvalidProducerEpoch.Code, writeIn(r, version, "x", first.ProducerID, first.ProducerEpoch, 1), "produce %d", version)
 	}
 	require.Equal(t, kerr.ProducerFenced.Code, endTxn(r, 5, "x", first.ProducerID, first.ProducerEpoch, true).ErrorCode)
@@ -241,15 +246,21 @@ func TestLateBatchesOpenNoTransaction(t *testing.T) {
 		require.Equal(t, end, stable)
 	}
 	// A new client's epoch has risen with the end of its transaction, which is told at once.
-	p := initProducer(r, "x", 60_000)
-	require.Zero(t, writeIn(r, 12, "x", p.ProducerID, p.ProducerEpoch, 0))
-	require.Zero(t, endTxn(r, 5, "x", p.ProducerID, p.ProducerEpoch, false).ErrorCode)
-	eventually(t, func() bool {
-		code := writeIn(r, 12, "x", p.ProducerID, p.ProducerEpoch, 1)
-		return code == kerr.InvalidProducerEpoch.Code
-	})
-	stable, end := ends(r)
-	require.Equal(t, end, stable)
+	for _, version := range []int16{12, 13} {
+		var p *kmsg.InitProducerIDResponse
+		eventually(t, func() bool {
+			p = initProducer(r, "x", 60_000)
+			return p.ErrorCode == 0
+		})
+		require.Zero(t, writeIn(r, version, "x", p.ProducerID, p.ProducerEpoch, 0))
+		require.Zero(t, endTxn(r, 5, "x", p.ProducerID, p.ProducerEpoch, false).ErrorCode)
+		eventually(t, func() bool {
+			code := writeIn(r, version, "x", p.ProducerID, p.ProducerEpoch, 1)
+			return code == kerr.InvalidProducerEpoch.Code
+		}, "produce %d", version)
+		stable, end := ends(r)
+		require.Equal(t, end, stable)
+	}
 }
 
 // Goal: admins see who has transactions, what hangs and since when, and can end it.

@@ -62,6 +62,11 @@ var clusterBugs = []bug{
 		test: "TestRecordsHaveEveryField",
 	},
 	{
+		name: "the next coordinator does not know the next producer id", file: "cluster/txnfsm/record.go",
+		right: "NextProducerID: v.NextProducerID,", wrong: "NextProducerID: -1,",
+		test: "TestEpochsRunOutWithAFailoverAtEachStep",
+	},
+	{
 		name: "a batch that was verified before a marker begins a transaction", file: "cluster/shardfsm/append.go",
 		right: "a.Guard != m.guard(s.txn()):", wrong: "a.Guard > 1<<62:",
 		test: "TestR23MarkerInvalidatesVerification",

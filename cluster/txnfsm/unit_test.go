@@ -216,6 +216,50 @@ func TestNewLeaderCarriesOn(t *testing.T) {
 	}
 }
 
+// A producer that repeats what was not answered gets over the end of its epochs to one new
+// producer id, whichever record a change of leaders meets, before the log has it or after.
+func TestEpochsRunOutWithAFailoverAtEachStep(t *testing.T) {
+	const transactions, recordsOfEach = 4, 3
+	for step := range transactions * recordsOfEach {
+		for _, written := range []bool{false, true} {
+			w := newWorld(t, Config{})
+			w.write(record("t", at(empty, 32764, nobody)))
+			w.failover(false)
+			w.hold = true
+			records := 0
+			settle := func() {
+				for w.mark(); len(w.flight) > 0; w.mark() {
+					if records++; records == step+1 {
+						w.failover(written)
+					} else {
+						w.settle("t", codeNone)
+					}
+				}
+			}
+			insist := func(req kmsg.Request) (p Producer) {
+				for code := codeNotCoordinator; code != codeNone; {
+					require.Equal(t, codeNotCoordinator, code, "record %d, written: %t", step, written)
+					token := w.ask(req)
+					settle()
+					code, p = result(w.answers[token])
+				}
+				return p
+			}
+			p, seen := Producer{7, 32764}, []Producer(nil)
+			for range transactions {
+				insist(addRequest(5, p, a0))
+				p = insist(endRequest(5, p, true))
+				require.Equal(t, p, w.state.Transaction("t").Producer, "record %d, written: %t", step, written)
+				seen = append(seen, p)
+			}
+			require.Greater(t, records, step)
+			require.Greater(t, p.ID, int64(7))
+			require.Equal(t, []Producer{{7, 32765}, {7, 32766}, {p.ID, 0}, {p.ID, 1}}, seen)
+			w.checkReplay()
+		}
+	}
+}
+
 // Who takes an id over, be it an admin who ends a transaction by force, aborts what is open,
 // and from then on its last owner succeeds in nothing.
 func TestTakingOverFencesTheLastOwner(t *testing.T) {

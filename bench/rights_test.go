@@ -21,7 +21,7 @@ import (
 )
 
 // rules is how many ACLs a guarded node has.
-const rules = 10_000
+const rules = 100_000
 
 // startGuarded starts a node that asks for rights. Whoever connects without a login has them on the
 // topic by one rule of many.
@@ -52,7 +52,7 @@ func startGuarded(tb testing.TB, partitions int32) *node {
 		r.Principal, r.Host, r.Operation, r.PermissionType = principal, "*", kmsg.ACLOperationAll, kmsg.ACLPermissionTypeAllow
 		return r
 	}
-	const atOnce = 1000
+	const atOnce = 5000
 	for first := 0; first < rules; first += atOnce {
 		req := kmsg.NewPtrCreateACLsRequest()
 		for i := first; i < first+atOnce; i++ {
@@ -74,10 +74,10 @@ func startGuarded(tb testing.TB, partitions int32) *node {
 	return &node{addr: b.Addrs().Listeners[0].Addr, topic: created.ID}
 }
 
-// Goal: ten thousand rules cost a request no allocation. Method: the limits of requests to an open
-// node hold.
+// Goal: a hundred thousand rules and ten thousand partitions cost a request no allocation. Method:
+// the limits of requests to an open node hold.
 func TestRightsDoNotAllocate(t *testing.T) {
-	n := startGuarded(t, 1)
+	n := startGuarded(t, 10_000)
 	c := n.dial(t)
 	measure := func(calls int, frame []byte) float64 {
 		return allocations(t, calls, func() {

@@ -52,12 +52,15 @@ func (a *AdminAccess) open() (*certs.Store, error) {
 
 // adminAccess returns who may use the admin address.
 func (b *Broker) adminAccess() (a admin.Access) {
-	a.Done = func(r *http.Request, user string, status int) {
-		result := "OK"
+	a.Done = func(r *http.Request, user string, status int, body string) {
+		e := audit.Event{User: user, From: r.RemoteAddr, Request: r.Method + " " + r.URL.Path, Result: audit.OK}
 		if status != http.StatusOK {
-			result = http.StatusText(status)
+			e.Result = http.StatusText(status)
 		}
-		b.audit.Note(audit.Event{User: user, From: r.RemoteAddr, Request: r.Method + " " + r.URL.Path, Result: result})
+		if body != "" {
+			e.What = []string{body}
+		}
+		b.audit.Note(e)
 	}
 	if b.certs.admin != nil {
 		a.TLS = b.certs.admin.Config()

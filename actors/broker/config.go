@@ -48,6 +48,8 @@ type Config struct {
 	// first user was made with it, users who log in need ACLs also without SuperUsers, and the
 	// first one may do everything. Listeners that ask for no login stay as they are.
 	FirstUserSeed metafsm.Secret
+	// Bundle is what a new node gets that this one has invited. Default: it invites none.
+	Bundle metafsm.Secret
 	// SuperUsers may do everything, such as User:admin. All others then need ACLs. Default:
 	// everybody may do everything.
 	SuperUsers []string

@@ -13,6 +13,7 @@ import (
 	"chronik/actors/control/controller"
 	"chronik/actors/control/formation"
 	"chronik/actors/peers/discovery"
+	"chronik/actors/peers/invite"
 	"chronik/actors/peers/link"
 	"chronik/actors/runtime"
 	"chronik/cluster/gossip"
@@ -29,6 +30,7 @@ type network struct {
 	links     atomic.Pointer[link.Network]
 	gossip    *gossip.Gossip
 	discovery *discovery.Discovery
+	invited   invite.Book
 
 	formation atomic.Pointer[runtime.Ref]
 	host      atomic.Pointer[raft.Host]
@@ -89,7 +91,7 @@ func (b *Broker) startNetwork(ctx context.Context) error {
 			}
 			return nil // not ready; Raft repeats what matters
 		},
-		OnCall: b.onCall, OnPeer: b.peerChanged,
+		OnCall: b.onCall, OnGuest: b.answerInvited, OnPeer: b.peerChanged,
 		Heartbeat: b.announcement, OnHeartbeat: b.heard,
 		Logger: b.log, Registerer: b.registry,
 	})

@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"reflect"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,7 +34,7 @@ type guarded struct {
 	anon  *raw
 }
 
-func startGuarded(t *testing.T) *guarded {
+func startGuarded(t *testing.T, changes ...func(*broker.Config)) *guarded {
 	t.Helper()
 	mem := vfs.NewMem(1)
 	var super []string
@@ -40,6 +42,9 @@ func startGuarded(t *testing.T) *guarded {
 		return startOn(t, mem, func(cfg *broker.Config) {
 			cfg.Listeners = []broker.Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:0"}, {Name: "SASL_PLAINTEXT", Addr: "127.0.0.1:0"}}
 			cfg.SuperUsers, cfg.GroupRebalanceDelay = super, -1
+			for _, change := range changes {
+				change(cfg)
+			}
 		})
 	}
 	b := start()
@@ -312,4 +317,33 @@ func TestRightsEndOnOpenConnections(t *testing.T) {
 		consumer.PollFetches(poll).EachError(func(_ string, _ int32, err error) { refused = refused || errors.Is(err, kerr.TopicAuthorizationFailed) })
 		return refused
 	})
+}
+
+// Goal: clients that have to log in again and again while they work lose no request by it, and keep
+// their connections.
+func TestLoginsAreRenewedUnderLoad(t *testing.T) {
+	t.Parallel()
+	g := startGuarded(t, func(cfg *broker.Config) { cfg.Login.Lifetime = 4 * time.Second })
+	g.topic("t")
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	var logins atomic.Int64
+	count := plain.Plain(func(context.Context) (plain.Auth, error) {
+		logins.Add(1)
+		return plain.Auth{User: "admin", Pass: "p"}, nil
+	})
+	var dials atomic.Int64
+	dialer := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		dials.Add(1)
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}
+	c, err := newClient(kgo.SeedBrokers(g.b.Addrs().Listeners[1].Addr), kgo.SASL(count), kgo.Dialer(dialer), kgo.DefaultProduceTopic("t"),
+		kgo.ConsumeTopics("t"), kgo.ProducerLinger(0), kgo.FetchMaxWait(100*time.Millisecond))
+	require.NoError(t, err)
+	defer c.Close()
+	for n := 0; logins.Load() < dials.Load()+4; n++ { // renewals, on connections that were open
+		want := []string{fmt.Sprint(n, "a"), fmt.Sprint(n, "b")}
+		require.NoError(t, c.ProduceSync(ctx, kgo.StringRecord(want[0]), kgo.StringRecord(want[1])).FirstErr())
+		require.Equal(t, want, values(ctx, t, c, len(want)))
+	}
 }

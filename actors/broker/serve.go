@@ -22,7 +22,7 @@ func (b *Broker) serveAdmin() {
 	b.servers.admin = admin.New(admin.Options{
 		Ready: b.notReady, Degraded: b.degraded, Health: b.unhealthy, Gatherer: b.registry,
 		Cluster: b.clusterStatus, Change: b.change, Chaos: b.chaosAgent, Topics: b.topics, Compare: b.compare, Diagnosis: b.diagnosis, Overview: b.overview,
-		Names: b.ownNames(), Access: b.adminAccess(), ConnsMax: adminConnsMax(maxOpenFiles()),
+		Invite: b.invite, Names: b.ownNames(), Access: b.adminAccess(), ConnsMax: adminConnsMax(maxOpenFiles()),
 	}, b.servers.adminLn)
 	b.servers.wg.Go(func() {
 		if err := b.servers.admin.Serve(); err != nil {

@@ -205,10 +205,10 @@ func TestProblems(t *testing.T) {
 	}
 }
 
-// many returns ten thousand ACLs: of many users for few topics, and of few for many.
+// many returns a hundred thousand ACLs: of many users for few topics, and of few for many.
 func many() *Rules {
 	var acls []ACL
-	for i := range 5000 {
+	for i := range 50_000 {
 		acls = append(acls,
 			ACL{topic, prefixed, fmt.Sprintf("team%d.", i%500), fmt.Sprintf("User:u%d", i), "*", kmsg.ACLOperationAll, allow},
 			ACL{topic, literal, fmt.Sprintf("topic%d", i), fmt.Sprintf("User:u%d", i%10), "10.0.0.0/8", kmsg.ACLOperationRead, allow})

@@ -13,19 +13,6 @@ import (
 
 // People write ACLs in words: "alice read,write topic:orders-*".
 
-// resourceTypes are the words for types of resources, in the order of Kafka's numbers.
-var resourceTypes = []struct {
-	word string
-	kind kmsg.ACLResourceType
-}{
-	{"topic", kmsg.ACLResourceTypeTopic},
-	{"group", kmsg.ACLResourceTypeGroup},
-	{"cluster", kmsg.ACLResourceTypeCluster},
-	{"transaction", kmsg.ACLResourceTypeTransactionalId},
-	{"token", kmsg.ACLResourceTypeDelegationToken},
-	{"user", kmsg.ACLResourceTypeUser},
-}
-
 // resource is what an ACL is about.
 type resource struct {
 	kind    kmsg.ACLResourceType
@@ -37,17 +24,13 @@ type resource struct {
 // and alone for everything.
 func parseResource(s string) (r resource, err error) {
 	word, name, named := strings.Cut(s, ":")
-	var words []string
-	for _, t := range resourceTypes {
-		words = append(words, t.word)
-		if t.word == strings.ToLower(word) {
-			r.kind = t.kind
-		}
+	if at := slices.Index(authz.TypeWords[:], strings.ToLower(word)); at >= 0 {
+		r.kind = kmsg.ACLResourceTypeTopic + kmsg.ACLResourceType(at)
 	}
 	r.pattern = kmsg.ACLResourcePatternTypeLiteral
 	switch {
 	case r.kind == 0 && named:
-		return r, usagef("resource %q: there is no type %q, only %s", s, word, strings.Join(words, ", "))
+		return r, usagef("resource %q: there is no type %q, only %s", s, word, strings.Join(authz.TypeWords[:], ", "))
 	case r.kind == kmsg.ACLResourceTypeCluster && (name == "" || name == authz.ClusterName):
 		r.name = authz.ClusterName
 	case r.kind == kmsg.ACLResourceTypeCluster:
@@ -63,24 +46,7 @@ func parseResource(s string) (r resource, err error) {
 }
 
 // String returns the resource as parseResource reads it.
-func (r resource) String() string {
-	at := slices.IndexFunc(resourceTypes, func(t struct {
-		word string
-		kind kmsg.ACLResourceType
-	},
-	) bool {
-		return t.kind == r.kind
-	})
-	switch {
-	case at < 0:
-		return fmt.Sprintf("%v:%s", r.kind, r.name)
-	case r.kind == kmsg.ACLResourceTypeCluster:
-		return resourceTypes[at].word
-	case r.pattern == kmsg.ACLResourcePatternTypePrefixed:
-		return resourceTypes[at].word + ":" + r.name + authz.Wildcard
-	}
-	return resourceTypes[at].word + ":" + r.name
-}
+func (r resource) String() string { return authz.ResourceText(r.kind, r.pattern, r.name) }
 
 // principalOf returns the principal of a user's name, which may be one already.
 func principalOf(user string) string {
@@ -90,18 +56,10 @@ func principalOf(user string) string {
 	return authz.UserType + user
 }
 
-// operationName is the word for an operation.
-func operationName(op kmsg.ACLOperation) string {
-	if op == authz.TwoPhaseCommit {
-		return "two-phase-commit"
-	}
-	return strings.ReplaceAll(strings.ToLower(op.String()), "_", "-")
-}
-
 // operationNames are the words for all operations, of all types of resources.
 func operationNames() (all []string) {
 	for op := kmsg.ACLOperationAll; op <= authz.TwoPhaseCommit; op++ {
-		all = append(all, operationName(op))
+		all = append(all, authz.OperationText(op))
 	}
 	return all
 }
@@ -122,7 +80,7 @@ func parseOperation(s string, kind kmsg.ACLResourceType) (kmsg.ACLOperation, err
 		var known []string
 		for op := kmsg.ACLOperationRead; op <= authz.TwoPhaseCommit; op++ {
 			if authz.Known(kind).Has(op) {
-				known = append(known, operationName(op))
+				known = append(known, authz.OperationText(op))
 			}
 		}
 		return 0, usagef("%s has no meaning for %s; there are %s, all", word, resource{kind: kind, name: "NAME"}, strings.Join(known, ", "))
@@ -140,7 +98,7 @@ type aclInfo struct {
 }
 
 func infoOf(a *authz.ACL) aclInfo {
-	return aclInfo{a.Principal, strings.ToLower(a.Permission.String()), operationName(a.Operation), resource{a.Type, a.Pattern, a.Name}.String(), a.Host}
+	return aclInfo{a.Principal, strings.ToLower(a.Permission.String()), authz.OperationText(a.Operation), resource{a.Type, a.Pattern, a.Name}.String(), a.Host}
 }
 
 // String returns the ACL as a sentence's part.

@@ -22,10 +22,11 @@ func newSecure() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "secure", Short: "Lock a cluster", GroupID: groupNode,
 		Example: `  chronik start --secure
-  chronik secure init --bootstrap host1,host2,host3`,
+  chronik secure init --bootstrap host1,host2,host3
+  chronik secure invite`,
 		Args: noSubcommand, RunE: needSubcommand,
 	}
-	cmd.AddCommand(newSecureInit())
+	cmd.AddCommand(newSecureInit(), newSecureInvite())
 	return cmd
 }
 
@@ -35,8 +36,9 @@ func newSecureInit() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "init", Short: "Make what all nodes of a locked cluster have in common",
 		Long: `Make a bundle for all nodes of a locked cluster: an authority that vouches for their
-certificates, keys, and the first user. Each node needs it for its first start, also
-those that join later. Whoever has it can be a node: keep it as you keep passwords.
+certificates, keys, and the first user. Each founder needs it for its first start; nodes
+that come later may be invited instead. Whoever has it can be a node: keep it as you keep
+passwords.
 
 The directory then also has files with which the first user connects, one for chronik
 and Java's clients and one for those that build on librdkafka.

@@ -13,11 +13,64 @@ import (
 	"time"
 
 	"chronik/actors/broker"
+	"chronik/actors/peers/invite"
+	"chronik/cluster/metafsm"
 	"chronik/cmd/chronik/secure"
 )
 
+// tokenFlag is the one setting that is a secret.
+const tokenFlag = "secure-token"
+
+// redeemTimeout bounds how long a new node waits for the one that has invited it.
+const redeemTimeout = 30 * time.Second
+
 // locked tells if the settings ask for a locked node.
-func (s *settings) locked() bool { return s.secure || s.secureBundle != "" }
+func (s *settings) locked() bool { return s.secure || s.secureBundle != "" || s.secureToken != "" }
+
+// hasBundle tells if the node was locked at an earlier start.
+func (s *settings) hasBundle() bool {
+	_, err := os.Stat(secure.PathsIn(filepath.Join(s.dataDir, broker.SecureDir)).Bundle)
+	return err == nil
+}
+
+// stayLocked keeps a flag that somebody forgets from opening a node's records to all.
+func (s *settings) stayLocked(o *origins) {
+	if _, told := o.from["secure"]; !told && s.hasBundle() {
+		s.secure, o.from["secure"] = true, "the data directory"
+	}
+}
+
+// joinInviter has a node with a token join the one that made it, unless it is told of others.
+func (s *settings) joinInviter(cfg *broker.Config) error {
+	if s.secureToken == "" {
+		return nil
+	}
+	token, err := invite.Parse(s.secureToken)
+	switch {
+	case err != nil:
+		return fmt.Errorf("--%s: %w", tokenFlag, err)
+	case s.secureBundle != "":
+		return fmt.Errorf("--%s takes the place of --secure-bundle: give one of them", tokenFlag)
+	case len(cfg.Join) == 0:
+		cfg.Join = []string{token.Gossip}
+	}
+	return nil
+}
+
+// redeem returns the bundle that the token stands for.
+func (s *settings) redeem(ctx context.Context) (*secure.Bundle, error) {
+	token, err := invite.Parse(s.secureToken)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, redeemTimeout)
+	defer cancel()
+	raw, err := token.Redeem(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return secure.Parse(raw)
+}
 
 // lock gives a configuration what --secure stands for, apart from what is given otherwise. The
 // files need not exist yet.
@@ -55,7 +108,10 @@ func (s *settings) checkLock(cfg *broker.Config) error {
 		return nil
 	}
 	cfg.KafkaTLS, cfg.ClusterTLS, cfg.GossipKeys, cfg.AdminAccess = broker.KafkaTLS{}, broker.ClusterTLS{}, "", broker.AdminAccess{}
-	if s.secureBundle == "" {
+	switch {
+	case s.secureToken != "":
+		return nil // to try it would use it up
+	case s.secureBundle == "":
 		return s.mayFound(cfg)
 	}
 	_, err := secure.Read(s.secureBundle)
@@ -63,7 +119,7 @@ func (s *settings) checkLock(cfg *broker.Config) error {
 }
 
 // errNotAlone is why a node does not make a bundle by itself.
-var errNotAlone = errors.New("--secure alone is for a new node without others: make a bundle for all nodes with 'chronik secure init', and give it to each as --secure-bundle")
+var errNotAlone = errors.New("--secure alone is for a new node without others: make a bundle for all nodes with 'chronik secure init', and give it to each as --secure-bundle; or have a locked cluster invite it with 'chronik secure invite'")
 
 // mayFound tells if a node can only be the first of a new cluster.
 func (s *settings) mayFound(cfg *broker.Config) error {
@@ -91,9 +147,13 @@ func (s *settings) makeLock(ctx context.Context, cfg *broker.Config) error {
 	}
 	dir := filepath.Join(cfg.DataDir, broker.SecureDir)
 	var given *secure.Bundle
-	_, err := os.Stat(secure.PathsIn(dir).Bundle)
+	var err error
 	switch {
-	case err == nil: // it has its bundle
+	case s.hasBundle():
+	case s.secureToken != "":
+		if given, err = s.redeem(ctx); err != nil {
+			return fmt.Errorf("--%s: %w", tokenFlag, err)
+		}
 	case s.secureBundle != "":
 		if given, err = secure.Read(s.secureBundle); err != nil {
 			return fmt.Errorf("--secure-bundle: %w", err)
@@ -114,7 +174,11 @@ func (s *settings) makeLock(ctx context.Context, cfg *broker.Config) error {
 	if err != nil {
 		return err
 	}
-	cfg.FirstUser, cfg.FirstUserSeed = node.Bundle().FirstUser(), node.Bundle().FirstUserSeed()
+	bundle, err := node.Bundle().Encode()
+	if err != nil {
+		return err
+	}
+	cfg.Bundle, cfg.FirstUser, cfg.FirstUserSeed = metafsm.Secret(bundle), node.Bundle().FirstUser(), node.Bundle().FirstUserSeed()
 	go node.Keep(ctx, func(err error) {
 		if err != nil {
 			cfg.Logger.Error().Err(err).Msg("the node's certificates could not be renewed")

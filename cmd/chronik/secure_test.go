@@ -38,9 +38,59 @@ func TestSecureNode(t *testing.T) {
 	require.Zero(t, n.stop(t, syscall.SIGTERM))
 	require.NotContains(t, n.log.String(), password)
 
-	again := startNode(t, dir, nil, "--secure")
+	again := startNode(t, dir, nil) // who forgets the flag opens nothing
+	again.chronik(t, "", "topic", "list").fails(t, exitFailure, "see --tls")
 	require.Contains(t, again.chronik(t, "", with("topic", "list")...).ok(t).out, "t")
 	require.Zero(t, again.stop(t, syscall.SIGTERM))
+	opened := startNode(t, dir, nil, "--secure=false")
+	require.Contains(t, opened.chronik(t, "", "topic", "list").ok(t).out, "t")
+	opened.chronik(t, "", "secure", "invite", "--admin", opened.ready["admin"]).fails(t, exitFailure, "need no token")
+	require.Zero(t, opened.stop(t, syscall.SIGTERM))
+}
+
+// Goal: a token is all that a new node needs, any member makes one for who may alter the cluster, and
+// it works once. The new node knows the users and rules that there were before it.
+func TestInvitedNodesJoin(t *testing.T) {
+	t.Parallel()
+	dir, audit := t.TempDir(), filepath.Join(t.TempDir(), "audit.log")
+	first := startNode(t, dir, nil, "--secure", "--audit-log", audit, "--log-level", "debug")
+	admin := func(args ...string) []string {
+		return append(args, "--command-config", filepath.Join(dir, "secure", "admin.properties"))
+	}
+	alice := func(args ...string) []string {
+		return append(args, "--tls-ca", filepath.Join(dir, "secure", "ca.pem"), "--sasl-user", "alice", "--sasl-password-file", writeText(t, "p"))
+	}
+	first.chronik(t, "", admin("user", "create", "alice", "--password-file", writeText(t, "p"))...).ok(t)
+	first.chronik(t, "", admin("acl", "add", "alice", "describe", "topic:hers")...).ok(t)
+	first.chronik(t, "", admin("topic", "create", "hers")...).ok(t)
+	first.chronik(t, "", admin("topic", "create", "others")...).ok(t)
+	first.chronik(t, "", alice("secure", "invite", "--admin", first.ready["admin"])...).fails(t, exitFailure, "needs ALTER")
+	inviteAt := func(n *node) string {
+		return strings.TrimSpace(n.chronik(t, "", admin("secure", "invite", "--admin", n.ready["admin"])...).ok(t).out)
+	}
+
+	token, secondDir := inviteAt(first), t.TempDir()
+	start := []string{"start", "--data-dir", secondDir, "--kafka-addr", "127.0.0.1:0", "--admin-addr", "127.0.0.1:0", "--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0"}
+	require.NotContains(t, first.chronik(t, "", append(start, "--check", "--secure-token", token)...).ok(t).out, token)
+	first.chronik(t, "", append(start, "--secure-token", token[:len(token)-3])...).fails(t, exitUsage, "not the whole token")
+	second := startNode(t, secondDir, nil, "--secure-token", token)
+	start[2] = t.TempDir()
+	first.chronik(t, "", append(start, "--secure-token", token)...).fails(t, exitFailure, "is over or was used")
+	third := startNode(t, start[2], []string{"CHRONIK_SECURE_TOKEN=" + inviteAt(second)})
+	require.Equal(t, first.ready["cluster_id"], third.ready["cluster_id"])
+	listed := third.chronik(t, "", alice("topic", "list")...).ok(t).out
+	require.Contains(t, listed, "hers")
+	require.NotContains(t, listed, "others")
+
+	require.Zero(t, second.stop(t, syscall.SIGTERM))
+	again := startNode(t, secondDir, nil, "--secure-token", token) // the same command starts it again
+	require.Equal(t, second.ready["node_id"], again.ready["node_id"])
+	require.Zero(t, first.stop(t, syscall.SIGTERM))
+	written, err := os.ReadFile(audit)
+	require.NoError(t, err)
+	require.Regexp(t, `"user":"admin".*"POST /api/v1/invitations".*"OK"`, string(written))
+	require.Regexp(t, `"AcceptInvitation","result":"OK"`, string(written))
+	require.NotContains(t, string(written)+first.log.String(), token)
 }
 
 // Goal: an open node that gets a bundle serves its old clients as before until the old listener is

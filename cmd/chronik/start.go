@@ -68,6 +68,7 @@ Exit codes: 0 stopped cleanly, 1 failed, 2 wrong usage, 74 the storage failed
 			// die of its next line.
 			signal.Ignore(syscall.SIGPIPE)
 			from, err := load(cmd.Flags(), os.Environ())
+			s.stayLocked(from)
 			if check {
 				return s.check(cmd, from, err)
 			}

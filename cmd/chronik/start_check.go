@@ -62,6 +62,9 @@ func (s *settings) print(cmd *cobra.Command, from *origins, chosen map[string]st
 		if f.Value.Type() == "stringSlice" {
 			value = value[1 : len(value)-1] // without its brackets
 		}
+		if f.Name == tokenFlag && value != "" {
+			value = "(hidden)"
+		}
 		if source == "" {
 			value, source = cmp.Or(chosen[f.Name], value), "default"
 		}

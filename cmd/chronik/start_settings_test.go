@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
+	"chronik/actors/peers/invite"
 )
 
 // loaded returns start's settings from flags, variables and a config file.
@@ -177,6 +178,7 @@ func TestSettingsReachTheNode(t *testing.T) {
 		"listener-protocols":   "A:SSL",
 		"sasl-mechanisms":      "PLAIN",
 		"super-users":          "User:a",
+		tokenFlag:              (&invite.Token{Links: "127.0.0.1:7", Gossip: "127.0.0.1:8"}).Text(),
 		"kafka-tls-principals": "RULE:^CN=(.*)$/$1/",
 	}
 	tls := []string{"--cluster-tls-cert=a", "--cluster-tls-key=b", "--cluster-tls-ca=c"}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
 	"net/http"
+	"strings"
 )
 
 // Access says who may use the admin address. Whatever it says, /ready and /health answer to
@@ -19,8 +21,8 @@ type Access struct {
 	// Allowed tells if a user may look, or change something.
 	Allowed func(user string, r *http.Request, change bool) bool
 	// Done is told of each request that was refused or that changes something, with its
-	// status. nil: nobody is.
-	Done func(r *http.Request, user string, status int)
+	// status and what was read of its body. nil: nobody is.
+	Done func(r *http.Request, user string, status int, body string)
 }
 
 // ErrLogin is why a request without good credentials is refused. It does not tell whether the
@@ -40,7 +42,7 @@ func (a *Access) checked(next http.Handler) http.Handler {
 		change := r.Method != http.MethodGet && r.Method != http.MethodHead
 		user := ""
 		refuse := func(status int, reason string) {
-			a.done(r, user, status)
+			a.done(r, user, status, "")
 			answer(w, status, failure{reason})
 		}
 		switch {
@@ -76,14 +78,19 @@ func (a *Access) checked(next http.Handler) http.Handler {
 			return
 		}
 		told := &outcome{ResponseWriter: w, status: http.StatusOK}
+		var body strings.Builder
+		r.Body = struct {
+			io.Reader
+			io.Closer
+		}{io.TeeReader(io.LimitReader(r.Body, requestBytesMax+1), &body), r.Body}
 		next.ServeHTTP(told, r)
-		a.done(r, user, told.status)
+		a.done(r, user, told.status, body.String())
 	})
 }
 
-func (a *Access) done(r *http.Request, user string, status int) {
+func (a *Access) done(r *http.Request, user string, status int, body string) {
 	if a.Done != nil {
-		a.Done(r, user, status)
+		a.Done(r, user, status, body)
 	}
 }
 

@@ -44,7 +44,7 @@ func TestAccess(t *testing.T) {
 			Allowed: func(user string, _ *http.Request, change bool) bool {
 				return user == "alice" || user == "bob" && !change
 			},
-			Done: func(r *http.Request, user string, status int) {
+			Done: func(r *http.Request, user string, status int, _ string) {
 				mu.Lock()
 				defer mu.Unlock()
 				told = append(told, fmt.Sprintf("%s %s %q %d", r.Method, r.URL.Path, user, status))

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -29,6 +30,8 @@ type Options struct {
 	Cluster func(ctx context.Context) (*Cluster, error)
 	// Change takes the next steps of a change.
 	Change func(ctx context.Context, c Change) (*Progress, error)
+	// Invite makes an invitation that holds for so long.
+	Invite func(life time.Duration) (*Invitation, error)
 	// Chaos returns what breaks the node on purpose, or why that cannot be;
 	// nil: it is not allowed.
 	Chaos func() (Chaos, error)
@@ -72,6 +75,7 @@ type Server struct {
 //	GET /api/v1/compare           the replicas of a partition compared, see
 //	                              CompareQuery and Comparison
 //	POST /api/v1/cluster/ACTION   a Change as JSON, answered by Progress
+//	POST /api/v1/invitations      an Invite as JSON, answered by an Invitation
 //	GET /api/v1/chaos             injected faults as JSON, see chaos.Status
 //	POST /api/v1/chaos/faults     a chaos.Request as JSON, answered by a chaos.Fault
 //	DELETE /api/v1/chaos/faults[/ID]   end one fault or all, answered by Cleared
@@ -98,6 +102,7 @@ func New(opts Options, ln net.Listener) *Server {
 	mux.HandleFunc("GET /api/v1/topics", a.topics)
 	mux.HandleFunc("GET /api/v1/compare", a.compare)
 	mux.HandleFunc("POST /api/v1/cluster/{action}", a.change)
+	mux.HandleFunc("POST /api/v1/invitations", a.invite)
 	a.chaosRoutes(mux)
 	return &Server{ln: limit(ln, cmp.Or(opts.ConnsMax, defaultConnsMax), opts.Access.TLS), http: &http.Server{
 		Handler: guarded(opts.Access.checked(mux), opts.Names), ConnContext: withConn, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,

@@ -30,14 +30,7 @@ func (a api) change(w http.ResponseWriter, r *http.Request) {
 		answer(w, http.StatusNotFound, failure{fmt.Sprintf("there is no action %q", c.Action)})
 		return
 	}
-	if t, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || t != "application/json" {
-		answer(w, http.StatusUnsupportedMediaType, failure{"the content type must be application/json"})
-		return
-	}
-	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, requestBytesMax))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&c); err != nil {
-		answer(w, http.StatusBadRequest, failure{"the request is not understood: " + err.Error()})
+	if !readJSON(w, r, &c) {
 		return
 	}
 	p, err := a.opts.Change(r.Context(), c)
@@ -46,6 +39,21 @@ func (a api) change(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	answer(w, http.StatusOK, p)
+}
+
+// readJSON reads the body of a request, or answers why it cannot.
+func readJSON(w http.ResponseWriter, r *http.Request, into any) bool {
+	if t, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || t != "application/json" {
+		answer(w, http.StatusUnsupportedMediaType, failure{"the content type must be application/json"})
+		return false
+	}
+	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, requestBytesMax))
+	d.DisallowUnknownFields()
+	if err := d.Decode(into); err != nil {
+		answer(w, http.StatusBadRequest, failure{"the request is not understood: " + err.Error()})
+		return false
+	}
+	return true
 }
 
 // failure is the body of every answer that is an error.

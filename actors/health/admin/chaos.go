@@ -2,9 +2,7 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"mime"
 	"net/http"
 	"strconv"
 
@@ -68,15 +66,8 @@ func (a api) withChaos(serve func(http.ResponseWriter, *http.Request, Chaos)) ht
 }
 
 func injectFault(w http.ResponseWriter, r *http.Request, c Chaos) {
-	if t, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || t != "application/json" {
-		answer(w, http.StatusUnsupportedMediaType, failure{"the content type must be application/json"})
-		return
-	}
 	var req chaos.Request
-	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, requestBytesMax))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&req); err != nil {
-		answer(w, http.StatusBadRequest, failure{"the request is not understood: " + err.Error()})
+	if !readJSON(w, r, &req) {
 		return
 	}
 	f, err := c.Inject(r.Context(), req)

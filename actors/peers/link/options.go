@@ -60,6 +60,9 @@ type Options struct {
 	// PlainToo lets peers that do not encrypt take part, while the nodes of a
 	// cluster get their certificates one after the other.
 	PlainToo bool
+	// OnGuest returns the answer for who shows a ticket in place of a certificate, see
+	// [Visit]. nil: nobody may.
+	OnGuest func(from net.Addr, ticket Ticket) []byte
 	// Resolve returns where a peer listens now. It must not block.
 	Resolve func(peer string) (addr string, ok bool)
 	// OnFrame takes a Raft frame and owns it. It is called in order for each

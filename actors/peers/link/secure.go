@@ -59,7 +59,11 @@ func (s *sockets) unwrap(ctx context.Context, nc net.Conn) (net.Conn, error) {
 			return nc, nil
 		}
 	}
-	tc := tls.Server(nc, serverConfig(s.n.opts.TLS()))
+	config := serverConfig(s.n.opts.TLS())
+	if s.n.opts.OnGuest != nil {
+		config = withGuests(config)
+	}
+	tc := tls.Server(nc, config)
 	return tc, tc.HandshakeContext(ctx)
 }
 

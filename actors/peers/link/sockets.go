@@ -134,6 +134,9 @@ func (s *sockets) welcome(ctx context.Context, nc net.Conn) error {
 	if err := nc.SetDeadline(time.Now().Add(s.n.opts.Timing.Connect)); err != nil {
 		return err
 	}
+	if isGuest(nc) {
+		return s.answerGuest(nc)
+	}
 	c := newSocket(s.n, nc, 0)
 	if err := s.receive(c); err != nil {
 		c.close()

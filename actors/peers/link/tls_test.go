@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"math/big"
+	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -66,6 +67,29 @@ func (a *authority) configFor(usage []x509.ExtKeyUsage, names ...string) *tls.Co
 
 func with(c *tls.Config) func(*Options) {
 	return func(o *Options) { o.TLS = func() *tls.Config { return c } }
+}
+
+// Goal: a guest gets its answer and nothing else, and only where guests are expected.
+func TestGuestsNeverBecomePeers(t *testing.T) {
+	w, ca := newTown(), newAuthority(t)
+	a := w.node(t, "n1", func(o *Options) {
+		with(ca.config())(o)
+		o.OnGuest = func(_ net.Addr, ticket Ticket) []byte { return ticket[:1] }
+	})
+	b := w.node(t, "n2", with(ca.config()))
+	answer, err := Visit(t.Context(), a.net.opts.Listener.Addr().String(), Ticket{7})
+	require.NoError(t, err)
+	require.Equal(t, []byte{7}, answer)
+	_, err = Visit(t.Context(), b.net.opts.Listener.Addr().String(), Ticket{7})
+	require.Error(t, err)
+
+	posing := ca.config()
+	posing.NextProtos = []string{guestProtocol}
+	c := w.node(t, "n3", with(posing))
+	_, err = c.net.Call(t.Context(), "n1", "x", nil)
+	require.ErrorIs(t, err, ErrUnreachable)
+	_, err = b.net.Call(t.Context(), "n1", "x", nil)
+	require.NoError(t, err)
 }
 
 func TestTLS(t *testing.T) {

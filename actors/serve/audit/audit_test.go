@@ -65,12 +65,16 @@ func TestEventsAreLines(t *testing.T) {
 // Goal: a file that takes nothing holds up nobody, and what is lost is counted.
 func TestFullQueueIsCounted(t *testing.T) {
 	t.Parallel()
-	l, reg := &Log{events: make(chan Event, 1), lost: prometheus.NewCounter(prometheus.CounterOpts{Name: "lost"})}, prometheus.NewRegistry()
+	l, reg := &Log{events: make(chan Event, 8), lost: prometheus.NewCounter(prometheus.CounterOpts{Name: "lost"})}, prometheus.NewRegistry()
 	reg.MustRegister(l.lost)
-	for range 3 {
-		l.Note(Event{})
+	for range 10 {
+		l.Note(Event{Result: "refused"})
 	}
-	require.Equal(t, 2.0, valueOf(t, reg, "lost"))
+	require.Equal(t, 5.0, valueOf(t, reg, "lost"))
+	for range 4 {
+		l.Note(Event{Result: OK})
+	}
+	require.Equal(t, 6.0, valueOf(t, reg, "lost"), "refusals leave room for changes")
 }
 
 // Goal: an event tells of a refusal before any other error, and names what was asked about.

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/serve/conn"
+	"chronik/cluster/authz"
 	"chronik/protocol"
 )
 
@@ -15,30 +16,48 @@ import (
 var changing = []protocol.APIKey{
 	protocol.CreateTopics, protocol.DeleteTopics, protocol.DeleteRecords, protocol.CreatePartitions, protocol.CreateAcls, protocol.DeleteAcls,
 	protocol.AlterConfigs, protocol.IncrementalAlterConfigs, protocol.DeleteGroups, protocol.OffsetDelete, protocol.ElectLeaders,
-	protocol.AlterPartitionReassignments, protocol.AlterUserScramCredentials, protocol.UnregisterBroker,
+	protocol.AlterPartitionReassignments, protocol.AlterUserScramCredentials, protocol.UnregisterBroker, protocol.WriteTxnMarkers,
 }
 
-// refusals are the codes that tell a client that it may not.
-var refusals = []*kerr.Error{
-	kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed,
-	kerr.DelegationTokenAuthorizationFailed, kerr.SaslAuthenticationFailed,
+// refusalOf has the code that tells a client that it may not, by the type of the resource.
+var refusalOf = map[kmsg.ACLResourceType]*kerr.Error{
+	kmsg.ACLResourceTypeTopic: kerr.TopicAuthorizationFailed, kmsg.ACLResourceTypeGroup: kerr.GroupAuthorizationFailed,
+	kmsg.ACLResourceTypeCluster: kerr.ClusterAuthorizationFailed, kmsg.ACLResourceTypeTransactionalId: kerr.TransactionalIDAuthorizationFailed,
 }
 
-// Answered notes the answer to a Kafka client, if it refuses or tells of a change.
+// Refused notes the right that a Kafka client lacks for a request, in the words of the rule that
+// would give it. Requests that change something have their line when they are answered.
+func (l *Log) Refused(c *conn.Conn, api protocol.APIKey, op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) {
+	if l == nil || slices.Contains(changing, api) {
+		return
+	}
+	right := authz.OperationText(op) + " " + authz.ResourceText(kind, kmsg.ACLResourcePatternTypeLiteral, name)
+	l.Note(Event{User: c.User(), From: c.RemoteAddr().String(), Request: api.String(), What: []string{right}, Result: refusalOf[kind].Message})
+}
+
+// Answered notes the answer to a Kafka client that has asked for a change.
 func (l *Log) Answered(r *conn.Request, resp kmsg.Response) {
-	if l == nil {
+	if l == nil || !slices.Contains(changing, r.Header.Key) && !tellsKeys(resp) {
 		return
 	}
 	var o outcome
 	o.look(reflect.ValueOf(resp).Elem())
-	if !o.refused && !slices.Contains(changing, r.Header.Key) && !tellsKeys(resp) {
-		return
-	}
-	result := "OK"
+	e := Event{User: r.Conn.User(), From: r.Conn.RemoteAddr().String(), Request: r.Header.Key.String(), What: o.names, Result: OK}
 	if o.code != 0 {
-		result = kerr.TypedErrorForCode(o.code).Message
+		e.Result = kerr.TypedErrorForCode(o.code).Message
 	}
-	l.Note(Event{User: r.Conn.User(), From: r.Conn.RemoteAddr().String(), Request: r.Header.Key.String(), What: o.names, Result: result})
+	if req, err := protocol.DecodeRequest(r.Header.Key, r.Header.Version, r.Body); err == nil {
+		if details := detailsOf(req, resp); len(details) > 0 {
+			e.What = details
+		}
+		e.Trial = onlyValidates(req)
+	}
+	l.Note(e)
+}
+
+func onlyValidates(req kmsg.Request) bool {
+	f := reflect.ValueOf(req).Elem().FieldByName("ValidateOnly")
+	return f.IsValid() && f.Bool()
 }
 
 // tellsKeys tells if a client was given what the cluster keeps of passwords.
@@ -55,7 +74,7 @@ type outcome struct {
 }
 
 // namesMax bounds the names in an event.
-const namesMax = 20
+const namesMax = 100
 
 // naming are the fields of responses that name what a request was about.
 var naming = []string{"Topic", "Group", "User", "ResourceName", "TransactionalID"}
@@ -82,7 +101,10 @@ func (o *outcome) look(v reflect.Value) {
 }
 
 func (o *outcome) add(code int16) {
-	refused := slices.ContainsFunc(refusals, func(e *kerr.Error) bool { return e.Code == code })
+	refused := false
+	for _, e := range refusalOf {
+		refused = refused || e.Code == code
+	}
 	if code != 0 && (o.code == 0 || refused && !o.refused) {
 		o.code = code
 	}

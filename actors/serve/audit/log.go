@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/json"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,10 +20,19 @@ type Event struct {
 	Request string    `json:"request"`
 	What    []string  `json:"what,omitempty"` // names of what it is about, the first ones if they are many
 	Result  string    `json:"result"`         // OK, or why not
+	Trial   bool      `json:"trial,omitempty"` // the client only asked if it could be done
 }
 
-// queued bounds the events that wait to be written.
-const queued = 4096
+// OK is the result of what was done.
+const OK = "OK"
+
+const (
+	// queued bounds the events that wait to be written. Half of that is for what was done:
+	// anybody can have requests refused, and must not hide changes behind them.
+	queued = 4096
+	// textMax bounds each text of an event, which clients choose.
+	textMax = 512
+)
 
 // Log is the file. A nil Log takes no events.
 type Log struct {
@@ -60,12 +70,27 @@ func (l *Log) Note(e Event) {
 	if l == nil {
 		return
 	}
-	e.Time = time.Now().UTC()
+	if e.Result != OK && len(l.events) > cap(l.events)/2 {
+		l.lost.Inc()
+		return
+	}
+	e.Time, e.User, e.Request = time.Now().UTC(), short(e.User), short(e.Request)
+	for i := range e.What {
+		e.What[i] = short(e.What[i])
+	}
 	select {
 	case l.events <- e:
 	default:
 		l.lost.Inc()
 	}
+}
+
+// short returns a text that keeps no long request in memory.
+func short(s string) string {
+	if len(s) <= textMax {
+		return strings.Clone(s)
+	}
+	return s[:textMax] + "…"
 }
 
 // Close writes what has been noted and closes the file.

@@ -3,12 +3,12 @@ package handlers
 import (
 	"strings"
 
-	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/serve/conn"
 	"chronik/cluster/authz"
 	"chronik/cluster/metafsm"
+	"chronik/protocol"
 )
 
 // What clients want to do, and with what. A topic, group or transactional id has a name; the
@@ -48,7 +48,10 @@ type rights struct {
 	authorizer *authz.Authorizer
 	rules      *authz.Rules
 	client     authz.Client
-	denials    *zerolog.Logger
+	// Who tells of refusals, and of which request.
+	h    *Handler
+	conn *conn.Conn
+	api  protocol.APIKey
 }
 
 // hasACLs tells if there are ACLs.
@@ -65,7 +68,7 @@ func (h *Handler) rightsOf(r *conn.Request) rights {
 	if !h.guards(r.Conn) {
 		return rights{}
 	}
-	return rights{h.opts.Authorizer, h.opts.Metadata.Image().ACLs(), authz.ClientOf(r.Conn.User(), r.Conn.RemoteAddr()), &h.denials}
+	return rights{h.opts.Authorizer, h.opts.Metadata.Image().ACLs(), authz.ClientOf(r.Conn.User(), r.Conn.RemoteAddr()), h, r.Conn, r.Header.Key}
 }
 
 // sees tells if the client may do something, for answers that leave out what it may not.
@@ -78,7 +81,8 @@ func (a *rights) may(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name strin
 	if a.sees(op, kind, name) {
 		return true
 	}
-	a.denials.Info().Str("user", a.client.User).Stringer("host", a.client.Host).Stringer("operation", op).
+	a.h.opts.Audit.Refused(a.conn, a.api, op, kind, name)
+	a.h.denials.Info().Str("user", a.client.User).Stringer("host", a.client.Host).Stringer("operation", op).
 		Stringer("type", kind).Str("name", name).Msg("a client was refused by the ACLs; see chronik acl explain")
 	return false
 }

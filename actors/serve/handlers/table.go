@@ -72,7 +72,7 @@ func apis() []API { //nolint:funlen // it is a table
 		{Key: protocol.SyncGroup, Min: 0, Max: 5, async: (*Handler).group, Needs: []Right{{toRead, aGroup}}},
 		{Key: protocol.DescribeGroups, Min: 0, Max: 6, async: (*Handler).group, Needs: []Right{{toDescribe, aGroup}}},
 		{Key: protocol.ListGroups, Min: 0, Max: 5, async: (*Handler).group, Needs: []Right{{toDescribe, aGroup}}},
-		{Key: protocol.SaslHandshake, Min: 0, Max: 1, sync: (*Handler).saslHandshake, Needs: []Right{}, Note: "PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512, on listeners that ask for a login."},
+		{Key: protocol.SaslHandshake, Min: 0, Max: 1, sync: (*Handler).saslHandshake, Needs: []Right{}, Note: "PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512, on listeners that ask for a login. Other requests in the middle of one end the connection, after ILLEGAL_SASL_STATE if their answer has a code for the whole request."},
 		{Key: protocol.ApiVersions, Min: 0, Max: 5, sync: (*Handler).apiVersions, Needs: []Right{}},
 		{Key: protocol.CreateTopics, Min: 2, Max: 7, AdvertisedMin: 2, sync: (*Handler).createTopics, Needs: []Right{{toCreate, aTopic}, {toDescribeConfigs, aTopic}}},
 		{Key: protocol.DeleteTopics, Min: 1, Max: 6, AdvertisedMin: 1, sync: (*Handler).deleteTopics, Needs: []Right{{toDelete, aTopic}}},

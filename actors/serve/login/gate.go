@@ -1,12 +1,14 @@
 package login
 
 import (
+	"bytes"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -136,8 +138,31 @@ func (g *Gate) serve(s *session, r *conn.Request) error {
 			r.Conn.Refuse(errState(r))
 			return g.answerHandshake(r, kerr.IllegalSaslState)
 		}
+		if resp := outOfOrder(r); resp != nil {
+			r.Conn.Refuse(errState(r))
+			return respond(r, resp)
+		}
 	}
 	return errState(r)
+}
+
+// outOfOrder returns the answer for a request in the middle of a login. It is nil unless the
+// answer has a code for the whole request: nothing is decoded for who is not in.
+func outOfOrder(r *conn.Request) kmsg.Response {
+	req := kmsg.RequestForKey(int16(r.Header.Key))
+	if req == nil || r.Header.Version < 0 || r.Header.Version > req.MaxVersion() {
+		return nil
+	}
+	req.SetVersion(r.Header.Version)
+	resp := req.ResponseKind()
+	fine := resp.AppendTo(nil)
+	if code := reflect.ValueOf(resp).Elem().FieldByName("ErrorCode"); code.IsValid() {
+		code.SetInt(int64(kerr.IllegalSaslState.Code))
+	}
+	if bytes.Equal(fine, resp.AppendTo(nil)) {
+		return nil // this version has no place for it
+	}
+	return resp
 }
 
 // apiVersionsMax is the newest version of ApiVersions that is served.

@@ -2,6 +2,8 @@ package login_test
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/base64"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -25,34 +27,39 @@ import (
 	"chronik/actors/serve/conn"
 	"chronik/actors/serve/login"
 	"chronik/cluster/metafsm"
+	"chronik/protocol"
 	"chronik/protocol/scram"
 )
 
 // house is a listener that asks for a login, with users of its own.
 type house struct {
 	passed  atomic.Int64 // nanoseconds
-	t       *testing.T
+	inside  atomic.Int64 // requests that have passed the gate, apart from ApiVersions
+	t       testing.TB
 	addr    string
 	machine *metafsm.Machine
 	index   uint64
 }
 
 // answered serves who is in: any request is answered by its correlation id alone.
-type answered struct{}
+type answered struct{ h *house }
 
-func (answered) Serve(r *conn.Request) error {
+func (a answered) Serve(r *conn.Request) error {
+	if r.Header.Key != protocol.ApiVersions {
+		a.h.inside.Add(1)
+	}
 	b := binary.BigEndian.AppendUint32(r.Scratch(), 4)
 	r.Respond(binary.BigEndian.AppendUint32(b, uint32(r.Header.CorrelationID)))
 	return nil
 }
 
-func open(t *testing.T, lifetime time.Duration) *house {
+func open(t testing.TB, lifetime time.Duration) *house {
 	t.Helper()
 	h := &house{t: t, machine: metafsm.New()}
 	h.apply(&metafsm.InitCluster{ClusterID: "c", MetaShard: 1, Members: []metafsm.Member{{Name: "n", ReplicaID: 1}}})
 	h.apply(&metafsm.RegisterBroker{Name: "n", BootEpoch: 1, MaxLevel: metafsm.MaxLevel, ID: 1})
 	h.apply(&metafsm.SetLevel{Level: metafsm.MaxLevel})
-	gate := login.New(login.Options{Next: answered{}, Image: h.machine.Image, Mechanisms: login.Mechanisms(), Lifetime: lifetime, FailureDelay: time.Millisecond, Now: h.now})
+	gate := login.New(login.Options{Next: answered{h}, Image: h.machine.Image, Mechanisms: login.Mechanisms(), Lifetime: lifetime, FailureDelay: time.Millisecond, Now: h.now})
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	s := conn.NewServer(conn.Options{Login: true}, ln, gate, conn.NewBudget(1<<20, 2000), conn.NewMetrics(prometheus.NewRegistry()))
@@ -95,7 +102,7 @@ func (h *house) add(user, password string) {
 // guest is a client that does as it likes.
 type guest struct {
 	net.Conn
-	t *testing.T
+	t testing.TB
 }
 
 func (h *house) guest() guest {
@@ -228,6 +235,10 @@ func TestOrderOfALogin(t *testing.T) {
 	require.Nil(t, g.handshake("PLAIN"))
 	require.False(t, g.served())
 	g = h.guest()
+	require.Nil(t, g.handshake("PLAIN"))
+	require.Equal(t, kerr.IllegalSaslState.Code, ask[*kmsg.ListGroupsResponse](g, kmsg.NewPtrListGroupsRequest()).ErrorCode)
+	g.hungUp()
+	g = h.guest()
 	_, err := g.Write([]byte{0, 0, 0x40, 1}) // a request of 16 KiB and one byte
 	require.NoError(t, err)
 	g.hungUp()
@@ -262,6 +273,64 @@ func TestWrongPasswordsAndUnknownUsersLookAlike(t *testing.T) {
 		require.Nil(t, g.handshake("PLAIN"))
 		require.Equal(t, kerr.SaslAuthenticationFailed.Code, g.token([]byte(malformed)).ErrorCode, "%q", malformed)
 	}
+}
+
+// Goal: the proof of one login is good for no other.
+func TestLoginsCannotBeReplayed(t *testing.T) {
+	t.Parallel()
+	h := open(t, 0)
+	for _, m := range mechanisms("alice", "secret")[1:] {
+		g := h.guest()
+		require.Nil(t, g.handshake(m.Name()))
+		session, first, err := m.Authenticate(t.Context(), "")
+		require.NoError(t, err)
+		_, proof, err := session.Challenge(g.token(first).SASLAuthBytes)
+		require.NoError(t, err)
+		require.Zero(t, g.token(proof).ErrorCode)
+
+		g = h.guest()
+		require.Nil(t, g.handshake(m.Name()))
+		require.Zero(t, g.token(first).ErrorCode)
+		require.Equal(t, kerr.SaslAuthenticationFailed.Code, g.token(proof).ErrorCode)
+		g.hungUp()
+	}
+}
+
+// Goal: whatever somebody sends who does not know a password, nothing of it is served, nothing that
+// is kept of passwords is told, and the connection ends with the client's.
+func FuzzLogin(f *testing.F) {
+	h := open(f, 0)
+	h.add("bob", rand.Text())
+	h.apply(&metafsm.SetCredentials{Delete: []metafsm.CredentialKey{{User: "alice", Mechanism: scram.SHA256}, {User: "alice", Mechanism: scram.SHA512}}})
+	frames := func(requests ...kmsg.Request) (all []byte) {
+		for _, req := range append(requests, kmsg.NewPtrMetadataRequest()) {
+			all = append(all, kmsg.NewRequestFormatter().AppendRequest(nil, req, 7)...)
+		}
+		return all
+	}
+	token := func(s string) kmsg.Request { return &kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte(s)} }
+	f.Add(frames(kmsg.NewPtrApiVersionsRequest(), handshake(1, "PLAIN"), token("\x00bob\x00guess")))
+	f.Add(frames(handshake(1, "SCRAM-SHA-256"), token("n,,n=bob,r=x"), token("c=biws,r=x,p=AAAA")))
+	f.Add(frames(handshake(1, "SCRAM-SHA-512"), token("n,a=bob,n=bob,r=x,tokenauth=true"), handshake(0, "PLAIN")))
+	f.Add(append(kmsg.NewRequestFormatter().AppendRequest(nil, handshake(0, "PLAIN"), 7), "\x00\x00\x00\x06\x00bob\x00x"...))
+	f.Fuzz(func(t *testing.T, sent []byte) {
+		nc, err := net.Dial("tcp", h.addr)
+		require.NoError(t, err)
+		defer nc.Close()
+		require.NoError(t, nc.SetDeadline(time.Now().Add(time.Minute)))
+		nc.Write(sent) // the node may have hung up
+		nc.(*net.TCPConn).CloseWrite()
+		told, err := io.ReadAll(nc)
+		require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
+		require.Zero(t, h.inside.Load())
+		for _, m := range scram.Mechanisms() {
+			keys := h.machine.Image().Credential("bob", m).Keys()
+			for _, secret := range [][]byte{keys.StoredKey, keys.Server} {
+				require.NotContains(t, string(told), string(secret))
+				require.NotContains(t, string(told), base64.StdEncoding.EncodeToString(secret))
+			}
+		}
+	})
 }
 
 // Goal: old clients send tokens without requests around them, and have no answer when they fail.

@@ -1,0 +1,50 @@
+package main
+
+import (
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"chronik/actors/health/admin"
+	"chronik/protocol/text"
+)
+
+func newSecureInvite() *cobra.Command {
+	var f adminFlags
+	var life time.Duration
+	cmd := &cobra.Command{
+		Use: "invite", Short: "Make a token with which a new node joins a locked cluster",
+		Long: `Have a node of a locked cluster make a token for one new node, and print it. Started
+with it, the new node gets the cluster's bundle from that one, and joins. It needs neither
+--secure-bundle nor --join.
+
+A token works once, and only while the node that made it runs. Until then it is as
+secret as the bundle. Making one needs the right to alter the cluster.
+
+--json prints an object with token, addr (where the new node will ask) and expires.`,
+		Example: `  chronik secure invite --command-config chronik-data/secure/admin.properties
+  chronik start --secure-token chronik-invite-…`,
+		Args: args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if life < time.Second || life > admin.InvitationMax {
+				return usagef("--for %v is not between a second and a week", life)
+			}
+			var i admin.Invitation
+			if err := f.post(cmd.Context(), "/api/v1/invitations", admin.Invite{Seconds: int64(life / time.Second)}, &i); err != nil {
+				return err
+			}
+			if f.json {
+				return printJSON(cmd.OutOrStdout(), i)
+			}
+			text.Fprintf(cmd.OutOrStdout(), "%s\n", i.Token)
+			text.Fprintf(cmd.ErrOrStderr(), "start one new node with it until %s: chronik start --secure-token TOKEN\n", i.Expires.Local().Format(time.DateTime))
+			if !isRemote(i.Addr) {
+				text.Fprintf(cmd.ErrOrStderr(), "it has to run on the same machine: the cluster listens at %s, see --raft-addr and --gossip-addr\n", i.Addr)
+			}
+			return nil
+		},
+	}
+	f.add(cmd, "print the invitation as JSON")
+	cmd.Flags().DurationVar(&life, "for", time.Hour, "how long the token holds")
+	return cmd
+}

@@ -225,6 +225,7 @@ type Watch struct {
 	Current func(i int) int64
 
 	fired bool
+	at    []int // where it stands in the queue's lists
 }
 
 // Unwatch withdraws a Watch. Gone is closed when the queue has forgotten it.

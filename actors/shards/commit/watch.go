@@ -7,12 +7,39 @@ import (
 	"chronik/wal/planted"
 )
 
-// watchers are the readers that wait for a change, by partition.
+// watchers are the readers that wait for a change, by partition. One comes and goes at the same
+// cost however many there are.
 type watchers struct {
-	byPartition map[uint64][]*Watch
+	byPartition map[uint64]waiting
 	// wide are those of many partitions: to find them in one is cheaper than to enter and
 	// delete them in all, which the queue's appends would wait for.
-	wide []*Watch
+	wide waiting
+}
+
+// waiting is a list of readers, each of which knows where it stands in it.
+type waiting []seat
+
+// seat is a reader's place in a list; it is noted in watch.at[n].
+type seat struct {
+	watch *Watch
+	n     int
+}
+
+func (l waiting) with(m *Watch) waiting {
+	m.at = append(m.at, len(l))
+	return append(l, seat{m, len(m.at) - 1})
+}
+
+// without takes a seat out, if it is the reader's: a queue that has started anew is told of readers
+// that it never had.
+func (l waiting) without(m *Watch, n int) waiting {
+	i, last := m.at[n], len(l)-1
+	if i > last || l[i] != (seat{m, n}) {
+		return l
+	}
+	l[i] = l[last]
+	l[i].watch.at[l[i].n], l[last] = i, seat{}
+	return l[:last]
 }
 
 // wideFrom is the number of partitions from which a reader is wide.
@@ -20,10 +47,10 @@ const wideFrom = 64
 
 func (m *Watch) isWide() bool { return m.Ascending && len(m.Partitions) >= wideFrom }
 
-func (w *watchers) init() { w.byPartition = make(map[uint64][]*Watch) }
+func (w *watchers) init() { w.byPartition = make(map[uint64]waiting) }
 
 func (w *watchers) add(m *Watch) {
-	m.fired = false
+	m.fired, m.at = false, m.at[:0]
 	for i := range m.Partitions {
 		if m.Current(i) != m.Seen[i] && !planted.Is(planted.LostWakeUp) {
 			w.fire(m)
@@ -31,24 +58,22 @@ func (w *watchers) add(m *Watch) {
 		}
 	}
 	if m.isWide() {
-		w.wide = append(w.wide, m)
+		w.wide = w.wide.with(m)
 		return
 	}
 	for _, p := range m.Partitions {
-		w.byPartition[p] = append(w.byPartition[p], m)
+		w.byPartition[p] = w.byPartition[p].with(m)
 	}
 }
 
 // changed wakes the readers of a partition.
 func (w *watchers) changed(partition uint64) {
-	if len(w.wide) > 0 {
-		w.wide = slices.DeleteFunc(w.wide, func(m *Watch) bool {
-			_, found := slices.BinarySearch(m.Partitions, partition)
-			if found {
-				w.fire(m)
-			}
-			return found
-		})
+	for i := len(w.wide) - 1; i >= 0; i-- {
+		m := w.wide[i].watch
+		if _, found := slices.BinarySearch(m.Partitions, partition); found {
+			w.remove(m)
+			w.fire(m)
+		}
 	}
 	if len(w.byPartition) == 0 {
 		return
@@ -58,7 +83,7 @@ func (w *watchers) changed(partition uint64) {
 		if len(list) == 0 {
 			return
 		}
-		m := list[0]
+		m := list[0].watch
 		w.remove(m)
 		w.fire(m)
 	}
@@ -72,38 +97,34 @@ func (w *watchers) fire(m *Watch) {
 }
 
 func (w *watchers) remove(m *Watch) {
-	if m.isWide() {
-		w.wide = slices.DeleteFunc(w.wide, func(o *Watch) bool { return o == m })
-		return
-	}
-	for _, p := range m.Partitions {
-		list := w.byPartition[p]
-		for i, x := range list {
-			if x == m {
-				list[i] = list[len(list)-1]
-				list[len(list)-1] = nil
-				list = list[:len(list)-1]
-				break
-			}
+	for n := range m.at {
+		if m.isWide() {
+			w.wide = w.wide.without(m, n)
+			break
 		}
-		if len(list) == 0 {
-			delete(w.byPartition, p)
+		p := m.Partitions[n]
+		if left := w.byPartition[p].without(m, n); len(left) > 0 {
+			w.byPartition[p] = left
 		} else {
-			w.byPartition[p] = list
+			delete(w.byPartition, p)
 		}
 	}
+	m.at = m.at[:0]
 }
 
 func (w *watchers) wakeAll() {
 	for _, p := range slices.Sorted(maps.Keys(w.byPartition)) { // in the same order each time a seed is run
-		for _, m := range w.byPartition[p] {
-			w.fire(m)
-		}
+		w.fireAll(w.byPartition[p])
 	}
 	clear(w.byPartition)
-	for _, m := range w.wide {
-		w.fire(m)
-	}
+	w.fireAll(w.wide)
 	clear(w.wide)
 	w.wide = w.wide[:0]
+}
+
+func (w *watchers) fireAll(l waiting) {
+	for _, s := range l {
+		s.watch.at = s.watch.at[:0]
+		w.fire(s.watch)
+	}
 }

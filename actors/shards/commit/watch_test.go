@@ -1,6 +1,7 @@
 package commit
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -133,4 +134,24 @@ func TestWatchProperties(t *testing.T) {
 			},
 		})
 	})
+}
+
+// BenchmarkWaiting is a reader whose time is over and that waits again, beside others of the same
+// partition.
+func BenchmarkWaiting(b *testing.B) {
+	for _, n := range []int{10, 10_000} {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			var ws watchers
+			ws.init()
+			all := make([]*Watch, n)
+			for i := range all {
+				all[i] = watch(nil, new(int), 1)
+				ws.add(all[i])
+			}
+			for i := 0; b.Loop(); i++ {
+				ws.remove(all[i%n])
+				ws.add(all[i%n])
+			}
+		})
+	}
 }

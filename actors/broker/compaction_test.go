@@ -11,8 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
 
@@ -80,4 +82,33 @@ func TestCompactedTopicKeepsLastRecords(t *testing.T) {
 	c = client(t, b, kgo.DefaultProduceTopic("table"))
 	produce()
 	read()
+}
+
+// Goal: as in Kafka, a record that ends a segment is enough to have that one compacted: neither a
+// checkpoint nor more records have to come by themselves. Method: checkpoints a day apart, and three
+// rounds of which each is later than segment.ms.
+func TestCompactionStartsWhenItIsDue(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	b := startOn(t, vfs.NewMem(1), func(cfg *broker.Config) { cfg.CleanerInterval, cfg.CheckpointInterval = 20*time.Millisecond, 24*time.Hour })
+	defer closeBroker(t, b)
+	r := dial(t, b)
+	createTopic(t, r, "t", map[string]string{"cleanup.policy": "compact", "segment.ms": "1000", "min.cleanable.dirty.ratio": "0.01"})
+	c, at := client(t, b, kgo.DefaultProduceTopic("t")), time.Now().Add(-time.Minute)
+	write := func() (offset int64) {
+		record := &kgo.Record{Key: []byte("key"), Value: []byte("value"), Timestamp: at}
+		require.NoError(t, c.ProduceSync(ctx, record).FirstErr())
+		return record.Offset
+	}
+	write()
+	for range 3 {
+		last := write()
+		at = at.Add(2 * time.Second)
+		write()
+		eventually(t, func() bool {
+			return batch.Batch(ask[*kmsg.FetchResponse](r, fetchRequest("t", 0, 0, 0)).Topics[0].Partitions[0].RecordBatches).BaseOffset() == last
+		})
+		at = at.Add(time.Millisecond)
+	}
 }

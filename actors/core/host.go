@@ -56,7 +56,7 @@ func (n *Node) Host() error {
 		return err
 	}
 	c := opts.Cleaner
-	c.Image, c.Table, c.Fatal, c.Go = n.Image.Load, &n.Table, n.Fatal, n.jobs("cleaner")
+	c.Image, c.Table, c.Checkpoint, c.Fatal, c.Go = n.Image.Load, &n.Table, n.checkpointDue, n.Fatal, n.jobs("cleaner")
 	if err := n.spawn(nil, "cleaner", func() runtime.Actor { return retention.NewCleaner(c) }, nil); err != nil {
 		return err
 	}

@@ -75,6 +75,26 @@ func (l *Log) Clean(ctx context.Context, c Cleaning) (Cleaned, error) {
 	return p.done, err
 }
 
+// AwaitsCheckpoint tells if a checkpoint would give [Log.Clean] another segment: that one has
+// ended by the partition's records, but not yet on the disk. Any goroutine.
+func (l *Log) AwaitsCheckpoint() bool {
+	s, durable := l.store, l.ckptEnd.Load()
+	if v := l.View(); v.end <= durable || !v.filesLoaded() {
+		return false
+	}
+	s.wmu.Lock()
+	defer s.wmu.Unlock()
+	v := l.View()
+	if v.dropped {
+		return false
+	}
+	segs, last := v.files.segs, v.dirtyBytes(v.end)+extentBytes(v.files.spill)
+	if len(segs) > 0 {
+		last += segs[len(segs)-1].size
+	}
+	return len(segs) > 1 && segs[len(segs)-2].end > durable || last > s.opts.rolling(l.id).Bytes || s.isOld(l, v)
+}
+
 // cleanPass is one cleaning of one partition.
 type cleanPass struct {
 	ctx  context.Context //nolint:containedctx // of one call

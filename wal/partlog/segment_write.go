@@ -59,9 +59,9 @@ func (l *Log) spillsAll(v *View, avoidSegments bool) bool {
 	return avoidSegments && len(chain) < maxExtents-1 && extentBytes(chain) < pieceBytes
 }
 
-// isOld tells if the first batch that is in no segment and the newest one must
-// not get into one segment: then they cannot stay in a spill chain either, of
-// which retention cannot take pieces.
+// isOld tells if the newest batch must not get into one segment with the first one of the last
+// segment, which compaction leaves alone until there is another, or with the first one that is in
+// none: then they cannot stay in a spill chain either, of which retention cannot take pieces.
 func (s *Store) isOld(l *Log, v *View) bool {
 	n := len(v.tail)
 	if n == 0 {
@@ -77,7 +77,10 @@ func (s *Store) isOld(l *Log, v *View) bool {
 	for i := v.firstDirty(); i < n && first < 0; i++ {
 		first = v.tail[i].maxTs
 	}
-	return first >= 0 && v.tail[n-1].maxTs-first > s.opts.rolling(l.id).Millis
+	oldest := v.tail[n-1].maxTs - s.opts.rolling(l.id).Millis
+	isOlder := func(ts int64) bool { return ts >= 0 && v.tail[n-1].maxTs >= 0 && ts < oldest }
+	segs := v.files.segs
+	return isOlder(first) || len(segs) > 0 && isOlder(segs[len(segs)-1].firstTs)
 }
 
 // firstOfChain returns the max timestamp of the first batch with one in x, with which a

@@ -3,6 +3,7 @@ package retention
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -21,6 +22,9 @@ type CleanerOptions struct {
 	Table    *partition.Table
 	// Pace slows a cleaning, see partlog.Cleaning; nil leaves that to the store.
 	Pace func(ctx context.Context, bytes int) error
+	// Checkpoint asks for a checkpoint of a shard, and does not wait: only what one has is compacted.
+	// nil: they come in their own time.
+	Checkpoint func(shard uint64)
 	// Fatal ends the node: an fsync failed (R12).
 	Fatal  func(error)
 	Logger zerolog.Logger
@@ -38,9 +42,16 @@ type CleanerOptions struct {
 type Cleaner struct {
 	opts   CleanerOptions
 	timer  *runtime.Timer
+	asked  bool // for checkpoints, in the last pass: the next one does not, or they would never end
 	ctx    context.Context //nolint:containedctx // ends the pass under way
 	cancel context.CancelFunc
 }
+
+// passed ends a pass of the cleaner; asked tells that it has asked for checkpoints.
+type passed struct{ asked bool }
+
+// afterCheckpoints is the time from such a pass to one that finds them, on most disks.
+const afterCheckpoints = time.Second
 
 // NewCleaner creates the actor; it is the actor's producer.
 func NewCleaner(opts CleanerOptions) *Cleaner {
@@ -78,13 +89,17 @@ func (c *Cleaner) Receive(ctx *runtime.Context, msg any) {
 			c.timer.Reset(settling)
 			return
 		}
-		now, self := ctx.Now().UnixMilli(), ctx.Self()
+		now, self, mayAsk := ctx.Now().UnixMilli(), ctx.Self(), !c.asked && c.opts.Checkpoint != nil
 		c.opts.Go(func() {
 			c.pass(now)
-			self.Send(finished{})
+			self.Send(passed{asked: mayAsk && c.askForCheckpoints()})
 		})
-	case finished:
-		c.timer.Reset(c.opts.Interval)
+	case passed:
+		pause := c.opts.Interval
+		if c.asked = m.asked; c.asked {
+			pause = min(pause, afterCheckpoints)
+		}
+		c.timer.Reset(pause)
 	default:
 		ctx.Logger().Error().Type("message", m).Msg("bug: unknown message")
 	}
@@ -114,6 +129,23 @@ func (c *Cleaner) pass(nowMs int64) {
 			c.report(t, &t.Partitions[i], "copy out of the write-ahead log's files", done, err)
 		}
 	}
+}
+
+// askForCheckpoints asks for those that compaction waits for, and tells if there are any.
+func (c *Cleaner) askForCheckpoints() bool {
+	var shards []uint64
+	for t := range c.opts.Image().Topics() {
+		for i := 0; t.Config.Compacts() && i < len(t.Partitions); i++ {
+			p := &t.Partitions[i]
+			if l := c.log(p); l != nil && !slices.Contains(shards, p.Shard) && l.AwaitsCheckpoint() {
+				shards = append(shards, p.Shard)
+			}
+		}
+	}
+	for _, id := range shards {
+		c.opts.Checkpoint(id)
+	}
+	return len(shards) > 0
 }
 
 // log returns the partition's log if it is here and sound.

@@ -91,7 +91,9 @@ func TestCompactionStartsWhenItIsDue(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	b := startOn(t, vfs.NewMem(1), func(cfg *broker.Config) { cfg.CleanerInterval, cfg.CheckpointInterval = 20*time.Millisecond, 24*time.Hour })
+	b := startOn(t, vfs.NewMem(1), func(cfg *broker.Config) {
+		cfg.CleanerInterval, cfg.CheckpointInterval = 20*time.Millisecond, 24*time.Hour
+	})
 	defer closeBroker(t, b)
 	r := dial(t, b)
 	createTopic(t, r, "t", map[string]string{"cleanup.policy": "compact", "segment.ms": "1000", "min.cleanable.dirty.ratio": "0.01"})

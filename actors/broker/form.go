@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"chronik/actors/control/formation"
-	"chronik/actors/runtime"
 )
 
 // form makes a new node part of a cluster; one that is part of one has nothing
@@ -18,26 +17,12 @@ func (b *Broker) form(ctx context.Context) error {
 	decided := make(chan formation.Membership, 1)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	ref, err := b.node.System.Spawn(runtime.Props{
-		Name: "formation",
-		New: func() runtime.Actor {
-			return formation.New(formation.Options{
-				Self: b.identity.Name, Expect: b.expect(), Peers: formationPeers{b},
-				NewClusterID: newClusterID,
-				Decided:      func(m formation.Membership) { decided <- m },
-				Refused:      cancel,
-				Status:       b.setStatus,
-				Resume: func(self *runtime.Ref) {
-					self.Send(formation.ViewChanged{Nodes: b.candidates(b.net.discovery.View())})
-				},
-			})
-		},
-	})
+	err := b.node.Form(formation.Options{
+		Expect: b.expect(), NewClusterID: newClusterID, Decided: func(m formation.Membership) { decided <- m }, Refused: cancel, Status: b.setStatus,
+	}, func() []formation.Node { return b.candidates(b.net.discovery.View()) })
 	if err != nil {
 		return err
 	}
-	b.net.formation.Store(ref)
-	ref.Send(formation.ViewChanged{Nodes: b.candidates(b.net.discovery.View())})
 	m, err := b.awaitMembership(ctx, decided)
 	if err != nil {
 		return err
@@ -56,6 +41,7 @@ func (b *Broker) form(ctx context.Context) error {
 	}
 	b.identity = id
 	// Others are told only now that it is durable.
+	b.node.Place.Store(id.place())
 	b.net.joined(id)
 	b.log.Info().Str("cluster_id", id.ClusterID).Str("name", b.label()).Int("founders", len(id.Founders)).Msg("this node is a member of the cluster")
 	return nil

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"chronik/actors/control/formation"
 	"chronik/wal"
 	"chronik/wal/vfs"
 )
@@ -151,6 +152,18 @@ func newClusterID() string {
 	var id [16]byte
 	rand.Read(id[:])
 	return base64.RawURLEncoding.EncodeToString(id[:])
+}
+
+// place returns the node's in its cluster, nil if it has none.
+func (id *identity) place() *formation.Membership {
+	if id.ClusterID == "" {
+		return nil
+	}
+	m := &formation.Membership{ClusterID: id.ClusterID, NodeID: id.NodeID, MetaReplica: id.MetaReplica}
+	for _, f := range id.Founders {
+		m.Founders = append(m.Founders, formation.Founder(f))
+	}
+	return m
 }
 
 // deploymentID keeps Raft traffic of different clusters apart.

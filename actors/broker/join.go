@@ -16,15 +16,7 @@ import (
 // startNode starts what every node does, on this process.
 func (b *Broker) startNode() error {
 	id := b.identity
-	b.node.Name, b.node.MetaReplica, b.node.BootEpoch = id.Name, id.MetaReplica, id.Boots
-	members, first := make(map[uint64]string, len(id.Founders)), uint64(0)
-	for _, m := range id.Founders {
-		members[m.ReplicaID] = m.Name
-		if m == id.Founders[0] {
-			first = m.ReplicaID
-		}
-	}
-	if err := b.node.Start(b.options(), members, first); err != nil {
+	if err := b.node.Start(b.options()); err != nil {
 		return err
 	}
 	// A new copy of the metadata begins with their history, by which nothing is to be hosted.
@@ -64,19 +56,12 @@ func (b *Broker) host() error {
 // waits as long as the metadata shard has no leader: the other nodes may have
 // yet to start.
 func (b *Broker) join(ctx context.Context) error {
-	if image := b.node.Image.Load(); len(b.identity.Founders) > 0 && (image == nil || image.ClusterID() == "") {
-		cmd := &metafsm.InitCluster{ClusterID: b.identity.ClusterID, MetaShard: MetaShard}
-		for _, m := range b.identity.Founders {
-			cmd.Members = append(cmd.Members, metafsm.Member(m))
-		}
+	if cmd := b.node.Founding(); cmd != nil {
 		if _, err := b.insist(ctx, cmd); err != nil {
 			return fmt.Errorf("form the cluster: %w", err)
 		}
 	}
-	res, err := b.insist(ctx, &metafsm.RegisterBroker{
-		Name: b.identity.Name, BootEpoch: b.identity.Boots, ID: b.identity.NodeID,
-		Listeners: b.servers.advertise, Rack: b.cfg.Rack, MaxLevel: b.cfg.MaxLevel,
-	})
+	res, err := b.insist(ctx, b.node.Registration(b.identity.NodeID))
 	if err != nil {
 		return fmt.Errorf("register with the cluster: %w", err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"chronik/actors/control/controller"
 	"chronik/actors/control/formation"
+	"chronik/actors/core"
 	"chronik/actors/peers/discovery"
 	"chronik/actors/peers/invite"
 	"chronik/actors/peers/link"
@@ -32,7 +33,6 @@ type network struct {
 	discovery *discovery.Discovery
 	invited   invite.Book
 
-	formation atomic.Pointer[runtime.Ref]
 	host      atomic.Pointer[raft.Host]
 	clusterID atomic.Pointer[string] // empty until the node is in a cluster
 	nodeID    atomic.Int32           // 0 until the node is registered
@@ -50,6 +50,8 @@ func (b *Broker) startNetwork(ctx context.Context) error {
 	n := &b.net
 	clusterID := b.identity.ClusterID // a copy: the identity changes when the node joins
 	n.clusterID.Store(&clusterID)
+	b.node.Self = core.Self{Name: b.identity.Name, BootEpoch: b.identity.Boots, Listeners: b.servers.advertise, Rack: b.cfg.Rack, MaxLevel: b.cfg.MaxLevel}
+	b.node.Place.Store(b.identity.place())
 	n.nodeID.Store(b.identity.NodeID)
 	n.up, n.lost, n.strangers = make(map[string]bool), make(map[string]time.Time), make(map[string]string)
 	self := b.gossipNode()
@@ -84,7 +86,7 @@ func (b *Broker) startNetwork(ctx context.Context) error {
 	links, err := link.Start(b.node.System, link.Options{
 		Self:     link.Identity{Name: b.identity.Name, ClusterID: func() string { return *n.clusterID.Load() }, BootEpoch: b.identity.Boots},
 		Listener: n.raftLn, TLS: b.linkTLS(), PlainToo: b.cfg.ClusterTLS.Optional, Faults: b.chaos.links, Resolve: n.discovery.Resolve,
-		Unclustered: unclustered,
+		Unclustered: core.Unclustered,
 		OnFrame: func(peer string, frame []byte) error {
 			if host := n.host.Load(); host != nil && b.recall.knows(peer) {
 				return host.Receive(peer, frame)
@@ -152,8 +154,8 @@ func reachable(addr, raft string) string {
 
 // viewChanged is called on discovery's turn.
 func (b *Broker) viewChanged(v *discovery.View) {
-	if ref := b.net.formation.Load(); ref != nil {
-		ref.Send(formation.ViewChanged{Nodes: b.candidates(v)})
+	if b.node.Formation.Runs() {
+		b.node.Formation.Send(formation.ViewChanged{Nodes: b.candidates(v)})
 	}
 	if links := b.net.links.Load(); links != nil {
 		links.SetPeers(peersOf(v))

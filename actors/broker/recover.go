@@ -253,13 +253,7 @@ func (b *Broker) rejoin(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	var resp joinResponse
-	err = b.call(peer, methodJoin, &joinRequest{
-		BootEpoch: b.identity.Boots, Listeners: b.servers.advertise, Rack: b.cfg.Rack, MaxLevel: b.cfg.MaxLevel,
-	}, &resp)
-	if err == nil && resp.Refused != "" {
-		err = errors.New(resp.Refused)
-	}
+	resp, err := b.node.AskToJoin(peer)
 	if err != nil {
 		return fmt.Errorf("get a new copy of the metadata: %w", err)
 	}
@@ -270,6 +264,7 @@ func (b *Broker) rejoin(ctx context.Context) error {
 		return err
 	}
 	b.identity = id
+	b.node.Place.Store(id.place())
 	b.log.Warn().Uint64("replica", id.MetaReplica).Msg("the metadata have gone on without this node: it gets a new copy")
 	return nil
 }

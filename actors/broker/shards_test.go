@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"chronik/actors/core"
 	"chronik/actors/health/admin"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/metafsm/metatest"
@@ -79,8 +80,8 @@ func TestInitialMembersOutliveTheirNodes(t *testing.T) {
 		apply(&metafsm.FenceBroker{ID: node, BootEpoch: 1, Fenced: true})
 		apply(&metafsm.RemoveBroker{ID: node})
 	}
-	members := initialMembers(m.Image(), m.Image().Shard(2))
-	require.Equal(t, []member{{"removed-2", 1}, {"removed-3", 2}, {"n4", 3}}, members)
+	members := core.InitialMembers(m.Image(), m.Image().Shard(2))
+	require.Equal(t, []metafsm.Member{{Name: "removed-2", ReplicaID: 1}, {Name: "removed-3", ReplicaID: 2}, {Name: "n4", ReplicaID: 3}}, members)
 }
 
 // Goal: people learn how long a copy takes yet.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"chronik/actors/control/controller"
+	"chronik/actors/control/formation"
 	"chronik/actors/control/metadata"
 	"chronik/actors/runtime"
 	"chronik/actors/shards/checkpointer"
@@ -16,10 +17,8 @@ import (
 	"chronik/cluster/replica"
 )
 
-// Start starts the replica of the metadata and the actors that it needs. Founders are the
-// members that the cluster begins with, by replica id, and first one of them; a node that
-// joins has none.
-func (n *Node) Start(opts *Options, founders map[uint64]string, first uint64) error {
+// Start starts the replica of the metadata and the actors that it needs. The node has its place.
+func (n *Node) Start(opts *Options) error {
 	n.opts = opts
 	n.Moving = mover.NewShards(mover.Local{Image: n.Image.Load, Shard: n.Shards.Hosted, Await: n.Work.Await})
 	c := opts.Checkpointer
@@ -31,7 +30,7 @@ func (n *Node) Start(opts *Options, founders map[uint64]string, first uint64) er
 	}
 	m := opts.Metadata
 	m.NewProposer = n.newProposer(MetaShard)
-	m.Leader = func() raft.LeaderInfo { return n.Raft.Leader(MetaShard, n.MetaReplica) }
+	m.Leader = n.metaLeader
 	if err := n.spawn(&n.Metadata, "metadata", metadata.Producer(m), nil); err != nil {
 		return err
 	}
@@ -41,32 +40,38 @@ func (n *Node) Start(opts *Options, founders map[uint64]string, first uint64) er
 	if err := n.spawn(&n.Controller, "controller", func() runtime.Actor { return controller.New(k) }, n.briefController); err != nil {
 		return err
 	}
-	return n.startMeta(founders, first)
+	return n.startMeta(n.Place.Load())
 }
 
 // startMeta starts the replica of the metadata: a founder's with the others, any other as one
 // that joined.
-func (n *Node) startMeta(founders map[uint64]string, first uint64) error {
+func (n *Node) startMeta(place *formation.Membership) error {
 	o := n.opts.Meta
-	o.ShardID, o.ReplicaID = MetaShard, n.MetaReplica
+	o.ShardID, o.ReplicaID = MetaShard, place.MetaReplica
 	o.OnImage, o.CheckpointDue, o.Fatal = n.imageChanged, n.checkpointDue, n.Fatal
 	o.OnResult = func(origin, id uint64, res metafsm.Result) {
 		n.Metadata.Send(&metadata.Applied{Origin: origin, ID: id, Result: res})
 	}
 	meta := replica.NewMeta(o)
 	if err := meta.Load(); err != nil {
-		if !n.endsFor(raft.Stored{ShardID: MetaShard, ReplicaID: n.MetaReplica}, err) {
+		if !n.endsFor(raft.Stored{ShardID: MetaShard, ReplicaID: place.MetaReplica}, err) {
 			n.Fatal(err)
 		}
 		return err
 	}
 	n.Shards.Add(MetaShard, meta)
-	joins := len(founders) == 0
+	founders, joins := make(map[uint64]string), len(place.Founders) == 0
+	for _, f := range place.Founders {
+		founders[f.ReplicaID] = f.Name
+	}
 	return n.Raft.StartShard(raft.ShardConfig{
-		ShardID: MetaShard, ReplicaID: n.MetaReplica, Members: founders,
-		Join: joins, NonVoting: joins, Campaign: !joins && first == n.MetaReplica,
+		ShardID: MetaShard, ReplicaID: place.MetaReplica, Members: founders,
+		Join: joins, NonVoting: joins, Campaign: !joins && place.Founders[0].ReplicaID == place.MetaReplica,
 	}, func() raft.StateMachine { return meta })
 }
+
+// metaLeader returns who leads the metadata as the replica here knows.
+func (n *Node) metaLeader() raft.LeaderInfo { return n.Raft.Leader(MetaShard, n.Place.Load().MetaReplica) }
 
 // Client returns what proposes metadata commands.
 func (n *Node) Client() *metadata.Client { return n.client }

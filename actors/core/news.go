@@ -81,7 +81,7 @@ func (n *Node) briefController(ref *runtime.Ref) {
 	if image := n.Image.Load(); image != nil {
 		ref.Send(news.ImageChanged{Image: image})
 	}
-	if info := n.Raft.Leader(MetaShard, n.MetaReplica); info.IsLocal() {
+	if info := n.metaLeader(); info.IsLocal() {
 		ref.Send(info)
 	}
 	n.opts.Reached(ref)
@@ -95,7 +95,7 @@ func (n *Node) briefMembership(ref *runtime.Ref) {
 	for _, id := range n.Leaders.Own() {
 		ref.Send(news.RoleChanged{ShardID: id, Leads: true, Serves: true})
 	}
-	if n.Raft.Leader(MetaShard, n.MetaReplica).IsLocal() {
+	if n.metaLeader().IsLocal() {
 		ref.Send(news.RoleChanged{ShardID: MetaShard, Leads: true, Serves: true})
 	}
 	if m := n.giveAway.Load(); m != nil {

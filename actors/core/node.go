@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"chronik/actors/control/formation"
 	"chronik/actors/control/leaders"
 	"chronik/actors/control/membership"
 	"chronik/actors/control/metadata"
@@ -56,16 +57,24 @@ type Raft interface {
 	Compact(ctx context.Context, shard, index uint64, pressed bool) error
 }
 
-// Node is a node. It is usable once it has its ports.
+// Self is what a node tells its cluster of itself.
+type Self struct {
+	Name      string // in Raft's memberships
+	BootEpoch uint64 // the number of its start
+	Listeners []metafsm.Listener
+	Rack      string
+	MaxLevel  uint32
+}
+
+// Node is a node. It is usable once it has its ports, and knows who it is.
 type Node struct {
 	Ports
-	// Name is the node's in Raft's memberships, and MetaReplica its replica of the metadata.
-	Name        string
-	MetaReplica uint64
-	// ID is its broker id, which it has before it hosts anything, and BootEpoch the number of
-	// its start.
-	ID        int32
-	BootEpoch uint64
+	Self
+	// Place is the node's in its cluster, from when it is written down on: only then others may
+	// hear of it.
+	Place atomic.Pointer[formation.Membership]
+	// ID is its broker id, which it has before it hosts anything.
+	ID int32
 
 	// Image is the cluster's metadata as the node has them, nil before it has any.
 	Image   atomic.Pointer[metafsm.Image]
@@ -78,7 +87,7 @@ type Node struct {
 	Moving  *mover.Shards // the ends of moves that are here
 
 	// The actors that have to hear of news.
-	Checkpointer, Metadata, Controller, Replicas, Membership, Mover Actor
+	Formation, Checkpointer, Metadata, Controller, Replicas, Membership, Mover Actor
 
 	opts     *Options
 	client   *metadata.Client

@@ -9,6 +9,7 @@ import (
 	"chronik/cluster/entry"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"
+	"chronik/wal/partlog"
 )
 
 // The topics of the workload. From the second one records go, by retention and
@@ -16,7 +17,10 @@ import (
 const (
 	topicPlain      = "plain"
 	topicTrimmed    = "trimmed"
+	topicTable      = "table" // compacted
 	topicPartitions = 2
+	// retainedBytes is what retention leaves of a partition of the second one.
+	retainedBytes = 3000
 )
 
 // admin creates and deletes topics and deletes records.
@@ -24,6 +28,8 @@ type admin struct {
 	c     *clients
 	name  string
 	brief int // numbers topics that come and go
+	// trimmed is the highest offset below which it has asked to delete records, by partition.
+	trimmed [topicPartitions]int64
 }
 
 func newAdmin(c *clients) *admin { return &admin{c: c, name: "admin"} }
@@ -92,7 +98,10 @@ func (a *admin) prepare(then func()) {
 	topics := []topicSpec{
 		{handlers.OffsetsTopic, offsetsPartitions, compacted},
 		{topicPlain, topicPartitions, nil},
-		{topicTrimmed, topicPartitions, []metafsm.Override{{Key: "retention.bytes", Value: "3000"}}},
+		{topicTrimmed, topicPartitions, []metafsm.Override{{Key: "retention.bytes", Value: fmt.Sprint(retainedBytes)}}},
+	}
+	if a.c.w.weather.compact {
+		topics = append(topics, topicSpec{topicTable, 1, []metafsm.Override{compacted[0], {Key: "delete.retention.ms", Value: "100"}, compacted[1]}})
 	}
 	if a.c.w.weather.transactions {
 		var input []metafsm.Override
@@ -198,6 +207,7 @@ func (a *admin) trim(index int32) {
 		if a.c.w.rng.IntN(2) == 0 {
 			to = v.LogStart() + a.c.w.rng.Int64N(max(1, to-v.LogStart()))
 		}
+		a.trimmed[index] = max(a.trimmed[index], to)
 		o := a.c.newOp(n, reply)
 		o.Partition, o.Control = h.ID, entry.AdvanceLogStart{Partition: h.ID, Offset: to}
 		o.Timeout = time.Second
@@ -207,4 +217,18 @@ func (a *admin) trim(index int32) {
 			a.c.w.counts["records deleted"]++
 		}
 	})
+}
+
+// checkStart demands that no record has gone from the beginning of a partition unless somebody has
+// asked for it, or retention leaves enough.
+func (a *admin) checkStart(topic string, index int32, v *partlog.View) {
+	start := v.LogStart()
+	if start == 0 || topic == topicTrimmed && start <= a.trimmed[index] {
+		return
+	}
+	var read partlog.Read
+	defer read.Release()
+	if err := v.Read(&read, start, retainedBytes, true, v.HighWatermark()); topic != topicTrimmed || err != nil || !read.Cut && read.Bytes < retainedBytes {
+		a.c.w.failf("%s/%d: records below %d were deleted and not due, %d bytes are left: %v", topic, index, start, read.Bytes, err)
+	}
 }

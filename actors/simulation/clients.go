@@ -227,6 +227,11 @@ func (c *clients) start() {
 			c.w.sim.Go(k.name, k.turn)
 		}
 	}
+	if c.w.weather.compact {
+		s := &stream{c: c, name: "producer/" + topicTable, topic: topicTable, id: id}
+		c.streams = append(c.streams, s)
+		c.w.sim.Go(s.name, s.turn)
+	}
 	for i := range 2 {
 		k := &committer{c: c, name: fmt.Sprintf("group/%d", i), group: fmt.Sprintf("g%d", i)}
 		c.committers = append(c.committers, k)

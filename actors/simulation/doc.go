@@ -7,9 +7,10 @@
 // nodes are reached with delays, losses and cuts, and Raft with its log is a model with the
 // same contract (raft.go).
 //
-// Clients produce, fetch, trim, commit group offsets, change topics, write
-// transactions and copy what is committed while nodes lose power, are cut off, get
-// slow disks and new leaders, and while the runtime delays messages and kills
+// New nodes form a cluster, in half of the runs under faults. Then clients produce, fetch,
+// trim, commit group offsets, change topics, write transactions and copy what is committed
+// while nodes lose power, also between two writes of a job, are cut off, get slow, full and
+// refusing disks and new leaders, and while the runtime delays messages and kills
 // actors. In half of the runs an operator adds, drains and removes nodes and moves
 // partitions meanwhile. Then all faults end, the cluster has to become whole within
 // a number of steps, and everything that clients were told is compared with what

@@ -2,66 +2,87 @@ package simulation
 
 import (
 	"context"
+	"fmt"
 	"time"
 
+	"chronik/actors/control/formation"
 	"chronik/cluster/metafsm"
 )
 
-// enter has a new node become a member, as a call to another node does.
-func (n *node) enter() {
-	for {
-		if m := n.w.clients.admin.node(); m != nil && m != n && n.w.connected(n, m) && n.letInBy(m) {
-			break
-		}
-		n.w.sleep(50*time.Millisecond + n.w.delay(100*time.Millisecond))
+// form has a new node become part of the cluster.
+func (n *node) form() {
+	w := n.w
+	err := n.Form(formation.Options{
+		Expect: n.expect, NewClusterID: func() string { return fmt.Sprint(n.name, ".", n.boots, ".", w.rng.Uint32()) },
+		Decided: func(m formation.Membership) { n.after(n.diskDelay(), "placed", func() { n.placed(m) }) },
+		Refused: n.fatal, Status: func(string) {},
+	}, n.view)
+	if err != nil {
+		panic(err)
 	}
-	n.w.counts["node joined"]++
+}
+
+// view returns the nodes that gossip shows to this one.
+func (n *node) view() (seen []formation.Node) {
+	for _, m := range n.w.nodes {
+		if m.up && (m == n || n.w.connected(n, m)) {
+			other := formation.Node{Name: m.name, Expect: m.expect}
+			if m.place != nil {
+				other.ClusterID = m.place.ClusterID
+			}
+			seen = append(seen, other)
+		}
+	}
+	return seen
+}
+
+// placed is the moment in which a node's place is on its disk.
+func (n *node) placed(m formation.Membership) {
+	for _, other := range n.w.nodes {
+		if other.place != nil && other.place.ClusterID != m.ClusterID {
+			n.w.failf("%s is in cluster %s, %s in %s", n.name, m.ClusterID, other.name, other.place.ClusterID)
+		}
+	}
+	if len(m.Founders) == 0 {
+		n.w.counts["node joined"]++
+	}
+	n.place, n.id = &m, m.NodeID
+	n.Place.Store(n.place)
 	n.start()
 }
 
-// letInBy has a member register the node and give it a replica of the metadata.
-func (n *node) letInBy(m *node) bool {
-	broker, err := m.change(n.registration())
-	if err != nil {
-		return false
-	}
-	replica, err := m.change(&metafsm.AddReplica{Shard: metaShard, Node: broker.BrokerID})
-	if err != nil {
-		return false
-	}
-	n.id, n.metaReplica = broker.BrokerID, replica.ReplicaID
-	return true
-}
-
 // checkStanding has a node start again whose replica of the metadata was removed: it would
-// never hear of a leader. It joins like a new one and keeps its other replicas.
+// never hear of a leader.
 func (n *node) checkStanding(image *metafsm.Image) {
-	if !n.up || !n.Replicas.Runs() || image == nil || image.ClusterID() == "" || !image.Shard(metaShard).Forgotten(n.metaReplica) {
+	if !n.up || n.place == nil || n.superseded || image == nil || image.ClusterID() == "" || !image.Shard(metaShard).Forgotten(n.place.MetaReplica) {
 		return
 	}
 	n.w.counts["node superseded"]++
 	n.crash()
-	n.metaReplica = 0
+	n.superseded = true
 	n.boot()
 }
 
-func (n *node) registration() *metafsm.RegisterBroker {
-	return &metafsm.RegisterBroker{
-		Name: n.name, BootEpoch: n.boots, ID: n.id, MaxLevel: metafsm.MaxLevel,
-		Listeners: []metafsm.Listener{{Name: "PLAINTEXT", Host: n.name, Port: 9092}},
+// rejoin gets a node a new replica of the metadata. It keeps its others.
+func (n *node) rejoin() {
+	for {
+		if m := n.w.clients.admin.node(); m != nil {
+			if place, err := n.AskToJoin(m.name); err == nil {
+				n.superseded = false
+				n.placed(place)
+				return
+			}
+		}
+		n.w.sleep(50*time.Millisecond + n.w.delay(100*time.Millisecond))
 	}
 }
 
-// join forms the cluster if it is new, and registers the node.
-func (n *node) join() {
-	if initial := n.w.groups[metaShard].initial; initial.has(n.metaReplica) && (n.Image.Load() == nil || n.Image.Load().ClusterID() == "") {
-		cmd := &metafsm.InitCluster{ClusterID: "simulation", MetaShard: metaShard}
-		for _, m := range initial.list {
-			cmd.Members = append(cmd.Members, metafsm.Member{Name: m.node, ReplicaID: m.id})
-		}
+// register makes the cluster's metadata if they are new, and tells them of the node.
+func (n *node) register() {
+	if cmd := n.Founding(); cmd != nil {
 		n.insist(cmd)
 	}
-	res := n.insist(n.registration())
+	res := n.insist(n.Registration(n.id))
 	if res.Code != 0 {
 		n.w.failf("%s cannot register: %s", n.name, res.Message)
 		return

@@ -16,6 +16,7 @@ var lives = map[string]map[string]string{
 	"node down": {
 		"power cut": isDown, "power cut of all": isDown, "clock set": isDown, "removal": "it is removed as it dies",
 	},
+	"node new":                        {"drain": isUnknown, "removal": isUnknown},
 	"node starting":                   {},
 	"node serving":                    {},
 	"node drained":                    {"drain": oneChange, "removal": oneChange},
@@ -34,6 +35,7 @@ var lives = map[string]map[string]string{
 
 const (
 	isDown    = "nothing of it runs"
+	isUnknown = "the cluster does not know it"
 	oneChange = "people change one node after the other"
 )
 
@@ -105,6 +107,8 @@ func (n *node) state(image *metafsm.Image) string {
 	switch {
 	case !n.up:
 		return "down"
+	case n.place == nil:
+		return "new"
 	case !n.serves():
 		return "starting"
 	}

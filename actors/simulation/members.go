@@ -71,15 +71,6 @@ func foundedBy(founders []metafsm.Member) (m members) {
 	return m
 }
 
-// names returns the nodes by replica id.
-func (m members) names() map[uint64]string {
-	out := make(map[uint64]string)
-	for _, x := range m.list {
-		out[x.id] = x.node
-	}
-	return out
-}
-
 // after returns the members after a change that is applied at an index.
 func (m members) after(c *change, index uint64) members {
 	at, known := m.find(c.id)

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"chronik/actors/control/controller"
+	"chronik/actors/control/formation"
 	"chronik/actors/control/membership"
 	"chronik/actors/control/metadata"
 	"chronik/actors/core"
@@ -44,13 +45,15 @@ type node struct {
 	slow  int // of the disk: how many times as long
 
 	member bool // of the cluster, or about to be
+	expect int  // founders, 0 for a node that joins
 
 	// On the disk.
-	mem         *vfs.Mem
-	disks       map[replicaKey]*stored
-	id          int32
-	metaReplica uint64
-	boots       uint64
+	mem        *vfs.Mem
+	disks      map[replicaKey]*stored
+	id         int32
+	place      *formation.Membership // nil while it is new
+	superseded bool                  // the metadata have gone on without its replica
+	boots      uint64
 
 	*process
 }
@@ -61,7 +64,8 @@ type replicaKey struct{ shard, replica uint64 }
 // process is what a crash ends.
 type process struct {
 	core.Node
-	fs   vfs.FS
+	fs   *vfs.Fault
+	cut  bool              // its disk has lost its power in the middle of a job
 	news []raft.LeaderInfo // that Raft has yet to tell
 }
 
@@ -109,6 +113,9 @@ func (n *node) peer(shard uint64) *peer {
 
 // fatal is what ends a real node: no fault of these simulations is a reason.
 func (n *node) fatal(err error) {
+	if n.cut {
+		panic(errAbandoned)
+	}
 	n.w.failf("%s: fatal: %v", n.name, err)
 	panic(err)
 }
@@ -138,29 +145,29 @@ func (n *node) boot() {
 	n.up = true
 	n.life++
 	n.boots++
-	n.process = &process{Node: core.Node{Ports: n.ports(), Name: n.name, BootEpoch: n.boots}, fs: n.mem.Boot()}
-	if n.metaReplica == 0 {
-		n.w.begin(n, "join", 0, n.enter)
-		return
+	self := core.Self{Name: n.name, BootEpoch: n.boots, MaxLevel: metafsm.MaxLevel, Listeners: []metafsm.Listener{{Name: "PLAINTEXT", Host: n.name, Port: 9092}}}
+	n.process = &process{Node: core.Node{Ports: n.ports(), Self: self}, fs: vfs.NewFault(n.mem.Boot())}
+	n.Place.Store(n.place)
+	switch {
+	case n.place == nil:
+		n.w.guarded(n, n.form)
+	case n.superseded:
+		n.w.begin(n, "join", 0, n.rejoin)
+	default:
+		n.start()
 	}
-	n.start()
 }
 
 // start starts what a member of a cluster runs.
 func (n *node) start() {
 	n.w.guarded(n, func() {
-		n.MetaReplica = n.metaReplica
-		var founders map[uint64]string
-		if g := n.w.groups[metaShard]; g.initial.has(n.metaReplica) {
-			founders = g.initial.names()
-		}
-		if err := n.Start(n.options(), founders, n.w.groups[metaShard].initial.list[0].id); err != nil {
+		if err := n.Start(n.options()); err != nil {
 			panic(err)
 		}
-		if n.id != 0 && n.stored(metaShard, n.metaReplica).last() > 0 {
+		if n.id != 0 && n.stored(metaShard, n.place.MetaReplica).last() > 0 {
 			n.host()
 		}
-		n.w.begin(n, "join", 0, n.join)
+		n.w.begin(n, "join", 0, n.register)
 	})
 }
 

@@ -15,7 +15,7 @@ type operator struct {
 }
 
 // operatorNodesMax bounds how many nodes a cluster grows to.
-const operatorNodesMax = 6
+const operatorNodesMax = 7
 
 func (o *operator) begin(w *world) {
 	o.w, o.busy = w, true

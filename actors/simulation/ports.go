@@ -115,7 +115,8 @@ func (p peers) Call(ctx context.Context, peer, method string, req []byte) ([]byt
 	w.counts["call "+method]++
 	w.sleep(w.delay(w.weather.netDelay))
 	to := w.named(peer)
-	if to == nil || !to.serves() || !w.connected(p.n, to) {
+	fresh := core.Unclustered(method)
+	if to == nil || !to.up || !fresh && !to.serves() || !w.connected(p.n, to) {
 		return nil, errNotReached
 	}
 	var answer []byte
@@ -123,6 +124,9 @@ func (p peers) Call(ctx context.Context, peer, method string, req []byte) ([]byt
 	call := func() ([]byte, error) {
 		ctx, cancel := work{to}.Within(context.Background(), callMost)
 		defer cancel()
+		if fresh {
+			return to.AnswerNew(ctx, p.n.name, method, req)
+		}
 		return to.Answer(ctx, method, req)
 	}
 	if w.late("call doubled", 12) {

@@ -95,7 +95,15 @@ func (s *stream) create(batches int) {
 		pad := make([]byte, 8+s.c.w.rng.IntN(60))
 		for i := range n {
 			binary.BigEndian.PutUint64(pad, it.first+uint64(i))
-			if err := b.Append(s.c.w.sim.Now().UnixMilli(), nil, pad); err != nil {
+			var key []byte
+			value := pad
+			if s.topic == topicTable {
+				var deleted bool
+				if key, deleted = rowOf(it.first + uint64(i)); deleted {
+					value = nil
+				}
+			}
+			if err := b.Append(s.c.w.sim.Now().UnixMilli(), key, value); err != nil {
 				panic(err)
 			}
 		}
@@ -151,7 +159,7 @@ func (s *stream) round() {
 	for _, it := range s.queue {
 		switch {
 		case it.fate == acknowledged:
-		case it.answer == kerr.UnknownTopicOrPartition && s.topic != topicPlain && s.topic != topicTrimmed:
+		case it.answer == kerr.UnknownTopicOrPartition && s.topic != topicPlain && s.topic != topicTrimmed && s.topic != topicTable:
 			s.ended = true
 		case s.id >= 0:
 			if it.answer == kerr.OutOfOrderSequenceNumber && len(left) == 0 && !s.loose {

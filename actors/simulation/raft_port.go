@@ -15,8 +15,11 @@ type raftPort struct{ n *node }
 // StartShard implements core.Raft.
 func (r raftPort) StartShard(cfg raft.ShardConfig, newSM func() raft.StateMachine) error {
 	g := r.n.w.groups[cfg.ShardID]
-	if g == nil { // nobody has started it yet
-		image := r.n.Image.Load()
+	switch image := r.n.Image.Load(); {
+	case g != nil: // others have started it
+	case cfg.ShardID == metaShard:
+		g = r.n.w.group(metaShard, foundedBy(r.n.Founding().Members))
+	default:
 		g = r.n.w.group(cfg.ShardID, foundedBy(core.InitialMembers(image, image.Shard(cfg.ShardID))))
 	}
 	g.at(r.n, cfg.ReplicaID).start(newSM(), cfg.Campaign)

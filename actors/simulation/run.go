@@ -78,7 +78,7 @@ func Run(seed uint64, opts Options) (Report, error) {
 	w.counts["message delayed"], w.counts["actor killed"] = in.Delayed, in.Killed
 	for _, what := range []string{
 		"power cut", "power cut of all", "node drained", "node removed", "isolation", "transfer", "slow disk", "message lost", "proposal dropped", "report lost",
-		"not ready", "message delayed", "actor killed",
+		"not ready", "disk full", "write refused", "message delayed", "actor killed",
 	} {
 		r.Faults += w.counts[what]
 	}
@@ -93,6 +93,9 @@ func (w *world) run() {
 		w.sim.After(w.delay(200*time.Millisecond), "boot", n.boot)
 	}
 	w.sim.After(300*time.Millisecond, "watch", w.watch)
+	if w.weather.early {
+		w.disturbFormation()
+	}
 	ready := false
 	w.clients.admin.prepare(func() { ready = true })
 	if !w.until("the topics exist", func() bool { return ready }) {
@@ -329,13 +332,17 @@ func (w *world) compare() {
 					return
 				}
 				views = append(views, l.View())
+				w.clients.admin.checkStart(t.Name, part.Index, l.View())
 			}
 			if t.Internal || strings.HasPrefix(t.Name, topicPassing) {
 				continue
 			}
-			if p := (place{t.Name, part.Index}); t.Name == topicInput || t.Name == topicCopies {
+			switch p := (place{t.Name, part.Index}); t.Name {
+			case topicInput, topicCopies:
 				w.clients.txns.check(p, views, found)
-			} else {
+			case topicTable:
+				w.clients.ledger.checkTable(p, views)
+			default:
 				w.clients.ledger.check(p, views)
 			}
 		}

@@ -12,13 +12,14 @@ import (
 // task is code that blocks, such as jobs of actors, on a stack of its own. It runs while
 // nothing else does, from one wait to the next, so that a seed gives the same run.
 type task struct {
-	w     *world
-	n     *node // on which it runs; nil for one of the clients
-	life  int
-	name  string
-	next  func() (struct{}, bool)
-	stop  func()
-	yield func(struct{}) bool
+	w      *world
+	n      *node // on which it runs; nil for one of the clients
+	life   int
+	name   string
+	writes bool // files
+	next   func() (struct{}, bool)
+	stop   func()
+	yield  func(struct{}) bool
 }
 
 // errAbandoned unwinds the stack of a task whose node has lost its power.
@@ -26,7 +27,7 @@ var errAbandoned = errors.New("abandoned")
 
 // begin has a job that blocks run after a delay.
 func (w *world) begin(n *node, name string, delay time.Duration, job func()) {
-	t := &task{w: w, n: n, name: name}
+	t := &task{w: w, n: n, name: name, writes: name == "checkpoint" || name == "cleaner"}
 	if n != nil {
 		t.life, t.name = n.life, n.name+"/"+name
 	}
@@ -55,11 +56,14 @@ func (t *task) resume() {
 		t.next()
 		w.running = nil
 	}
-	if t.n == nil {
+	switch {
+	case t.n == nil:
 		run()
-		return
+	case t.writes:
+		t.n.writing(func() { w.guarded(t.n, run) })
+	default:
+		w.guarded(t.n, run)
 	}
-	w.guarded(t.n, run)
 }
 
 // sleep has the running task wait.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"chronik/actors/control/formation"
 	"chronik/actors/runtime"
 	"chronik/cluster/metafsm"
 )
@@ -43,9 +44,11 @@ type world struct {
 type weather struct {
 	crash, isolate, elect, slowDisk bool
 	proposals, messages, clocks     bool
+	writes                          bool // fail
+	early                           bool // there are faults while the cluster forms
 	operate                         bool // nodes come and go
 	transactions                    bool // or the cluster is of a level without them
-	compact                         bool // what transactions write
+	compact                         bool // what transactions write, and a topic with few keys
 	netDelay                        time.Duration
 	segments                        int64 // bytes
 	checkpoint                      time.Duration
@@ -72,6 +75,8 @@ func newWorld(seed uint64, opts Options) *world {
 			operate:      coin(),
 			transactions: draw.IntN(4) > 0,
 			compact:      coin(),
+			writes:       coin(),
+			early:        coin(),
 		},
 	}
 	w.sim = runtime.NewSim(seed, runtime.SimOptions{
@@ -80,14 +85,11 @@ func newWorld(seed uint64, opts Options) *world {
 		Logger:      opts.Logger,
 	})
 	w.rng, w.began = w.sim.Rand(), w.sim.Now()
-	var founders members
 	for i := range opts.Nodes {
 		n := newNode(w, i, draw.Uint64())
-		n.member, n.metaReplica = true, uint64(i)+1
+		n.member, n.expect = true, opts.Nodes
 		w.nodes = append(w.nodes, n)
-		founders.list = append(founders.list, member{id: n.metaReplica, node: n.name})
 	}
-	w.group(metaShard, founders)
 	w.clients = newClients(w)
 	return w
 }
@@ -197,6 +199,9 @@ func (w *world) watch() {
 		if n.up {
 			n.TellReached()
 		}
+		if n.up && n.place == nil {
+			n.Formation.Send(formation.ViewChanged{Nodes: n.view()})
+		}
 		n.checkStanding(w.image())
 	}
 	w.sim.After(150*time.Millisecond+w.delay(150*time.Millisecond), "watch", w.watch)
@@ -237,6 +242,21 @@ func (w *world) chaos() {
 		w.setClock(n)
 	}
 	w.sim.After(w.delay(700*time.Millisecond), "chaos", w.chaos)
+}
+
+// disturbFormation has some faults meet nodes before there is a cluster, or while it comes to be.
+func (w *world) disturbFormation() {
+	for range 1 + w.rng.IntN(3) {
+		n, cut := w.nodes[w.rng.IntN(len(w.nodes))], w.rng.IntN(3) > 0
+		w.sim.After(w.delay(700*time.Millisecond), "chaos", func() {
+			switch {
+			case !cut:
+				w.isolate(n)
+			case n.up:
+				w.powerCut(n)
+			}
+		})
+	}
 }
 
 // victim returns a node for the next fault, half of the time one to which something rare happens.

@@ -18,8 +18,8 @@ type Event struct {
 	User    string    `json:"user"` // empty: nobody has logged in
 	From    string    `json:"from"`
 	Request string    `json:"request"`
-	What    []string  `json:"what,omitempty"` // names of what it is about, the first ones if they are many
-	Result  string    `json:"result"`         // OK, or why not
+	What    []string  `json:"what,omitempty"`  // names of what it is about, the first ones if they are many
+	Result  string    `json:"result"`          // OK, or why not
 	Trial   bool      `json:"trial,omitempty"` // the client only asked if it could be done
 }
 

@@ -308,7 +308,9 @@ func FuzzLogin(f *testing.F) {
 		}
 		return all
 	}
-	token := func(s string) kmsg.Request { return &kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte(s)} }
+	token := func(s string) kmsg.Request {
+		return &kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte(s)}
+	}
 	f.Add(frames(kmsg.NewPtrApiVersionsRequest(), handshake(1, "PLAIN"), token("\x00bob\x00guess")))
 	f.Add(frames(handshake(1, "SCRAM-SHA-256"), token("n,,n=bob,r=x"), token("c=biws,r=x,p=AAAA")))
 	f.Add(frames(handshake(1, "SCRAM-SHA-512"), token("n,a=bob,n=bob,r=x,tokenauth=true"), handshake(0, "PLAIN")))

@@ -42,7 +42,7 @@ type CleanerOptions struct {
 type Cleaner struct {
 	opts   CleanerOptions
 	timer  *runtime.Timer
-	asked  bool // for checkpoints, in the last pass: the next one does not, or they would never end
+	asked  bool            // for checkpoints, in the last pass: the next one does not, or they would never end
 	ctx    context.Context //nolint:containedctx // ends the pass under way
 	cancel context.CancelFunc
 }

@@ -71,7 +71,9 @@ func (n *Node) startMeta(place *formation.Membership) error {
 }
 
 // metaLeader returns who leads the metadata as the replica here knows.
-func (n *Node) metaLeader() raft.LeaderInfo { return n.Raft.Leader(MetaShard, n.Place.Load().MetaReplica) }
+func (n *Node) metaLeader() raft.LeaderInfo {
+	return n.Raft.Leader(MetaShard, n.Place.Load().MetaReplica)
+}
 
 // Client returns what proposes metadata commands.
 func (n *Node) Client() *metadata.Client { return n.client }

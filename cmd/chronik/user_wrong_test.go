@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -15,7 +14,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/cmd/chronik/access"
 )
@@ -23,14 +21,16 @@ import (
 var crowd = flag.Int("crowd", 100, "clients with a wrong password")
 
 // Goal: a crowd of clients that come again and again with a wrong password never gets in, and keeps
-// nobody else from working or from logging in. Method: the longest waits are in the test's log. They
-// are no verdict: a busy machine has its own.
+// nobody else from working or from logging in. Method: who behaves is a process of its own, or it would
+// wait for the crowd's goroutines. The longest wait is in the test's log, and no verdict: a busy machine
+// has its own.
 func TestWrongPasswordsHoldUpNobody(t *testing.T) {
 	t.Parallel()
-	const rounds = 50
+	const rounds = 12
 	dir := t.TempDir()
 	n := startNode(t, dir, nil, "--secure", "--log-level", "error")
-	right, err := access.ReadFile(filepath.Join(dir, "secure", "admin.properties"))
+	properties := filepath.Join(dir, "secure", "admin.properties")
+	right, err := access.ReadFile(properties)
 	require.NoError(t, err)
 	clientOf := func(user, password, mechanism string) *access.Client {
 		s := maps.Clone(right)
@@ -59,29 +59,14 @@ func TestWrongPasswordsHoldUpNobody(t *testing.T) {
 	}
 	eventually(t, "all of them were refused", func() bool { return refused.Load() >= int64(*crowd) })
 
-	producer, err := kgo.NewClient(append(clientOf("admin", right[access.Password], "SCRAM-SHA-512").Options(),
-		kgo.SeedBrokers(n.ready["kafka"]), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"), kgo.ProducerLinger(0))...)
-	require.NoError(t, err)
-	defer producer.Close()
-	require.NoError(t, producer.ProduceSync(ctx, kgo.StringRecord("first")).FirstErr())
-	var written, loggedIn time.Duration
+	var longest time.Duration
 	began, before := time.Now(), refused.Load()
 	for i := range rounds {
 		at := time.Now()
-		require.NoError(t, producer.ProduceSync(ctx, kgo.StringRecord("next")).FirstErr())
-		written = max(written, time.Since(at))
-		at = time.Now()
-		eventually(t, "who has the right password logs in", func() bool {
-			nc, err := clientOf("admin", right[access.Password], mechanisms[i%3]).Dial(ctx, n.ready["kafka"])
-			if errors.Is(err, context.DeadlineExceeded) {
-				return false
-			}
-			require.NoError(t, err)
-			return nc.Close() == nil
-		})
-		loggedIn = max(loggedIn, time.Since(at))
+		n.chronik(t, "next\n", "produce", "t", "--command-config", properties, "--sasl-mechanism", mechanisms[i%3]).ok(t)
+		longest = max(longest, time.Since(at))
 	}
-	t.Logf("%.0f wrong passwords a second; longest wait for a write %v, for a login %v", float64(refused.Load()-before)/time.Since(began).Seconds(), written, loggedIn)
+	t.Logf("%.0f wrong passwords a second; longest time to start, log in and write: %v", float64(refused.Load()-before)/time.Since(began).Seconds(), longest)
 	cancel()
 	wg.Wait()
 	require.Zero(t, inside.Load())

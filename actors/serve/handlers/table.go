@@ -74,7 +74,7 @@ func apis() []API { //nolint:funlen // it is a table
 		{Key: protocol.ListGroups, Min: 0, Max: 5, async: (*Handler).group, Needs: []Right{{toDescribe, aGroup}}},
 		{Key: protocol.SaslHandshake, Min: 0, Max: 1, sync: (*Handler).saslHandshake, Needs: []Right{}, Note: "PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512, on listeners that ask for a login. Other requests in the middle of one end the connection, after ILLEGAL_SASL_STATE if their answer has a code for the whole request."},
 		{Key: protocol.ApiVersions, Min: 0, Max: 5, sync: (*Handler).apiVersions, Needs: []Right{}},
-		{Key: protocol.CreateTopics, Min: 2, Max: 7, AdvertisedMin: 2, sync: (*Handler).createTopics, Needs: []Right{{toCreate, aTopic}, {toDescribeConfigs, aTopic}}},
+		{Key: protocol.CreateTopics, Min: 2, Max: 7, AdvertisedMin: 2, sync: (*Handler).createTopics, Note: assignedOrder, Needs: []Right{{toCreate, aTopic}, {toDescribeConfigs, aTopic}}},
 		{Key: protocol.DeleteTopics, Min: 1, Max: 6, AdvertisedMin: 1, sync: (*Handler).deleteTopics, Needs: []Right{{toDelete, aTopic}}},
 		{Key: protocol.DeleteRecords, Min: 0, Max: 2, sync: (*Handler).deleteRecords, Needs: []Right{{toDelete, aTopic}}},
 		{Key: protocol.InitProducerId, Min: 0, Max: 5, async: (*Handler).initProducerID, Needs: []Right{{toWrite, aTransaction}, {toWriteIdempotently, theCluster}}},
@@ -94,7 +94,7 @@ func apis() []API { //nolint:funlen // it is a table
 		},
 		{Key: protocol.DescribeLogDirs, Min: 1, Max: 5, AdvertisedMin: 1, sync: (*Handler).describeLogDirs, Needs: []Right{{toDescribe, theCluster}}, Whole: true, Note: "One directory per node."},
 		{Key: protocol.SaslAuthenticate, Min: 0, Max: 2, sync: (*Handler).saslAuthenticate, Needs: []Right{}},
-		{Key: protocol.CreatePartitions, Min: 0, Max: 3, sync: (*Handler).createPartitions, Needs: []Right{{toAlter, aTopic}}},
+		{Key: protocol.CreatePartitions, Min: 0, Max: 3, sync: (*Handler).createPartitions, Note: assignedOrder, Needs: []Right{{toAlter, aTopic}}},
 		{Key: protocol.DeleteGroups, Min: 0, Max: 3, async: (*Handler).group, Needs: []Right{{toDelete, aGroup}}},
 		{
 			Key: protocol.ElectLeaders, Min: 0, Max: 2, sync: (*Handler).electLeaders, Needs: []Right{{toAlter, theCluster}}, Whole: true, LeftOut: "Unclean elections: a leader needs a majority.",
@@ -122,3 +122,5 @@ func apis() []API { //nolint:funlen // it is a table
 		{Key: protocol.DescribeTopicPartitions, Min: 0, Max: 0, sync: (*Handler).describeTopicPartitions, Needs: []Right{{toDescribe, aTopic}}},
 	}
 }
+
+const assignedOrder = "Replicas that a request assigns are told in the order of their shard, which may be another one."

@@ -68,8 +68,8 @@ func (w *watchers) add(m *Watch) {
 
 // changed wakes the readers of a partition.
 func (w *watchers) changed(partition uint64) {
-	for i := len(w.wide) - 1; i >= 0; i-- {
-		m := w.wide[i].watch
+	for _, each := range slices.Backward(w.wide) { // removing one moves only the last
+		m := each.watch
 		if _, found := slices.BinarySearch(m.Partitions, partition); found {
 			w.remove(m)
 			w.fire(m)

@@ -37,7 +37,7 @@ func (c *Coordinator) leaveGroup(call Call, r *kmsg.LeaveGroupRequest) {
 		}
 		return
 	}
-	// The last member's leaving is answered once the empty group is written.
+	// Leaving is answered once it is written.
 	c.afterRemoval(g, call.NowMs, func(code int16) {
 		if code != codeNone {
 			resp.ErrorCode, resp.Members = code, nil
@@ -65,4 +65,32 @@ func (c *Coordinator) leave(g *group, memberID string, instanceID *string) (code
 	}
 	c.removeMember(g, m)
 	return codeNone, true
+}
+
+const (
+	// goneSessionMs is the session of a member that is gone, in the record of its last generation.
+	// Kafka's format has no other way to tell it, and who reads the record needs no rule for it: the
+	// session ends at once, and the group rebalances.
+	goneSessionMs = 1
+	// mostToWriteAgain is the most members of a generation that is written again for each that goes:
+	// when all go, the bytes grow with the square of their number.
+	mostToWriteAgain = 200
+)
+
+// writeGone records which members of the last written generation are gone. Otherwise the next
+// coordinator would wait a whole session for them, and so would each after it that comes sooner.
+func (c *Coordinator) writeGone(g *group, done completion) {
+	logged := c.state.Metadata(g.id)
+	var next *Metadata
+	if logged != nil && len(logged.Members) <= mostToWriteAgain {
+		next = logged.without(func(id string) bool { return g.member(id) == nil })
+	}
+	if next == nil {
+		done.run(codeNone)
+		return
+	}
+	c.append(g, &write{
+		applied: func(int64) { done.run(codeNone) },
+		failed:  func(code int16, _ int64) { done.run(groupWriteError(code)) },
+	}, groupRecord(g.id, next))
 }

@@ -40,11 +40,18 @@ func (c *Coordinator) rebalanceOrComplete(g *group, nowMs int64) {
 
 // afterRemoval follows the removal of members.
 func (c *Coordinator) afterRemoval(g *group, nowMs int64, done completion) {
+	then := func(code int16) {
+		if code != codeNone {
+			done.run(code)
+			return
+		}
+		c.writeGone(g, done)
+	}
 	switch g.state {
 	case Stable, CompletingRebalance:
-		c.startRebalance(g, nowMs, done)
+		c.startRebalance(g, nowMs, then)
 	case PreparingRebalance:
-		c.maybeCompleteJoin(g, nowMs, done)
+		c.maybeCompleteJoin(g, nowMs, then)
 	default:
 		done.run(codeNone)
 	}

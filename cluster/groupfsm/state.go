@@ -92,8 +92,25 @@ func (m *Metadata) renamed(now *member) *Metadata {
 	if out.Leader == out.Members[i].MemberID {
 		out.Leader = now.id
 	}
-	out.Members[i].MemberID = now.id
+	out.Members[i].MemberID, out.Members[i].SessionTimeoutMs = now.id, now.sessionMs // it may have been gone
 	return &out
+}
+
+// without returns a copy in which the members that are gone have no session left, or nil if that
+// is nothing new.
+func (m *Metadata) without(gone func(memberID string) bool) *Metadata {
+	var out *Metadata
+	for i := range m.Members {
+		if m.Members[i].SessionTimeoutMs == goneSessionMs || !gone(m.Members[i].MemberID) {
+			continue
+		}
+		if out == nil {
+			out = new(*m)
+			out.Members = slices.Clone(m.Members)
+		}
+		out.Members[i].SessionTimeoutMs = goneSessionMs
+	}
+	return out
 }
 
 // entry is all that the log says about one group.

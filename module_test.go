@@ -13,7 +13,7 @@ import (
 
 // Goal: another module gets the package from a git address, as docs/embed.md says, and what stands
 // there works. Method: a repository with the files as they are now takes the place of the page's
-// address. Everything else is in the module cache already, so no network is used.
+// address. Everything else comes from the module cache.
 func TestForeignModule(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the program once more")
@@ -24,6 +24,9 @@ func TestForeignModule(t *testing.T) {
 	blocks := regexp.MustCompile("(?ms)^```(go)?\n(.*?)^```$").FindAllStringSubmatch(string(page), -1)
 	require.Len(t, blocks, 3, "commands, a program, a test")
 	here, err := os.Getwd()
+	require.NoError(t, err)
+	// A build brings into the cache only what it needs; a module without a go.sum reads all the go.mod files.
+	_, err = exec.CommandContext(t.Context(), "go", "mod", "graph").Output()
 	require.NoError(t, err)
 	dir := t.TempDir()
 	repo, shop := filepath.Join(dir, "repo.git"), filepath.Join(dir, "shop")

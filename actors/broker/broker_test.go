@@ -28,6 +28,8 @@ func start(t *testing.T, dir string) *broker.Broker {
 		Logger:          zerolog.New(zerolog.NewTestWriter(t)).Level(zerolog.InfoLevel),
 	})
 	require.NoError(t, err)
+	// A node that is forgotten logs to a test that has ended, minutes later, and that ends all tests.
+	t.Cleanup(func() { require.True(t, t.Failed() || !b.IsReady(), "the test has not closed its node") })
 	return b
 }
 

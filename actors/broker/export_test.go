@@ -14,6 +14,9 @@ func (b *Broker) System() *runtime.System { return b.node.System }
 // HeldRequestBytes returns the memory that requests of clients have claimed.
 func (b *Broker) HeldRequestBytes() int64 { return b.servers.budget.InUse() }
 
+// IsReady tells if the node has started and nobody has closed it.
+func (b *Broker) IsReady() bool { return b.ready.Load() }
+
 // CatchUp returns once the node has applied what was committed to the metadata when it
 // was called, or after a second at whose end it knows no leader.
 func (b *Broker) CatchUp(ctx context.Context) {

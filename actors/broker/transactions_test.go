@@ -476,6 +476,7 @@ func TestTransactionSettingsAreDynamic(t *testing.T) {
 func TestNextTransactionOfManyPartitionsIsNotRefused(t *testing.T) {
 	t.Parallel()
 	b := start(t, t.TempDir())
+	defer closeBroker(t, b)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	cl := client(t, b, kgo.TransactionalID("t"), kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ManualFlushing(), kgo.RecordRetries(0))

@@ -203,6 +203,18 @@ func (f *Fault) do(op Op, call func() error, paths ...string) error {
 	return call()
 }
 
+// wait lets others go on while a rule holds an operation up. Sleep may panic.
+func (f *Fault) wait(rule *Rule) {
+	f.mu.Unlock()
+	defer f.mu.Lock()
+	if rule.Hang != nil {
+		<-rule.Hang
+	}
+	if rule.Sleep != nil {
+		rule.Sleep()
+	}
+}
+
 // before counts an operation and does what comes before it. The verdict says
 // what to do with the operation itself. Unless it is dead, the caller must
 // call after.
@@ -219,14 +231,7 @@ func (f *Fault) before(op Op, paths ...string) verdict {
 	var rule Rule
 	if !f.crashed {
 		rule = f.match(op, paths)
-		f.mu.Unlock()
-		if rule.Hang != nil {
-			<-rule.Hang
-		}
-		if rule.Sleep != nil {
-			rule.Sleep()
-		}
-		f.mu.Lock()
+		f.wait(&rule)
 	}
 	if f.crashed {
 		return verdict{dead: true, err: pathError("crashed", paths[0], ErrCrashed)}

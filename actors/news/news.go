@@ -7,6 +7,15 @@ import "chronik/cluster/metafsm"
 // ImageChanged carries the present metadata. Only the newest matter.
 type ImageChanged struct{ Image *metafsm.Image }
 
+// Or returns the newer of these metadata and others, which may be nil. What an actor is told when
+// it starts may come after later news.
+func (m ImageChanged) Or(known *metafsm.Image) *metafsm.Image {
+	if known != nil && known.Version() > m.Image.Version() {
+		return known
+	}
+	return m.Image
+}
+
 // RoleChanged tells how this node stands to a shard.
 type RoleChanged struct {
 	ShardID uint64

@@ -9,8 +9,7 @@ import (
 // ReplaceIdle returns the next command on the way to where no shard has a member on a node
 // that is away for long if nothing is lost with it: a replica that does not vote yet, or one of
 // a shard that carries nothing. What else is on such a node is worth waiting for, and its
-// replacement a decision of the operator's. If the node returns in the middle of it, its
-// successor in a shard that carries nothing leaves. away tells of a node if it is. nil means
+// replacement a decision of the operator's. away tells of a node if it is. nil means
 // that there is nothing to do, or no live node that can take the place.
 func ReplaceIdle(i *metafsm.Image, away func(*metafsm.Broker) bool) metafsm.Command {
 	if !MayGrow(i) {
@@ -18,12 +17,8 @@ func ReplaceIdle(i *metafsm.Image, away func(*metafsm.Broker) bool) metafsm.Comm
 	}
 	l := newLayout(i)
 	for _, s := range i.Shards() {
-		leaves := func(r metafsm.Replica) bool { return r.Role == metafsm.Leaving }
-		if s.Kind == metafsm.Meta || s.Factor != 0 || slices.ContainsFunc(s.Replicas, leaves) {
+		if !isSteady(s) {
 			continue
-		}
-		if r, ok := l.surplus(i, s); ok {
-			return &metafsm.SetReplicaRole{Shard: s.ID, ReplicaID: r.ReplicaID, Role: metafsm.Leaving}
 		}
 		for _, r := range s.Replicas {
 			if b := i.Broker(r.NodeID); b == nil || !b.Fenced || !away(b) {
@@ -35,6 +30,27 @@ func ReplaceIdle(i *metafsm.Image, away func(*metafsm.Broker) bool) metafsm.Comm
 		}
 	}
 	return nil
+}
+
+// isSteady tells if the cluster chooses a shard's members, and none of them leaves.
+func isSteady(s *metafsm.Shard) bool {
+	return s.Kind != metafsm.Meta && s.Factor == 0 && !slices.ContainsFunc(s.Replicas, func(r metafsm.Replica) bool { return r.Role == metafsm.Leaving })
+}
+
+// Surplus returns the commands by which successors leave that nobody needs: their shards carry
+// nothing, and the node that was away has returned in the middle of its replacement. A rebalance
+// looks the same between its two commands, so they must have stood for a while.
+func Surplus(i *metafsm.Image) (out []metafsm.SetReplicaRole) {
+	if !MayGrow(i) {
+		return nil
+	}
+	l := newLayout(i)
+	for _, s := range i.Shards() {
+		if r, ok := l.surplus(i, s); ok && isSteady(s) {
+			out = append(out, metafsm.SetReplicaRole{Shard: s.ID, ReplicaID: r.ReplicaID, Role: metafsm.Leaving})
+		}
+	}
+	return out
 }
 
 func (l *layout) replaceIdle(i *metafsm.Image, s *metafsm.Shard, r metafsm.Replica) metafsm.Command {

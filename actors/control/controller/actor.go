@@ -56,6 +56,9 @@ type (
 // lookInterval is the pause between two looks while the node leads.
 const lookInterval = 500 * time.Millisecond
 
+// surplusAfter is how long a shard may have a member too many, see [placement.Surplus].
+const surplusAfter = 5 * time.Second
+
 type peer struct {
 	up    bool
 	boot  uint64
@@ -72,9 +75,10 @@ type Actor struct {
 	leading bool
 	since   time.Time // when this node became leader
 	peers   map[string]peer
-	spare   map[uint64]time.Time // shards that carry nothing, and since when
-	busy    bool                 // a command is on its way
-	paused  bool                 // until lookDue
+	spare   lasting[uint64] // shards that carry nothing
+	surplus lasting[metafsm.SetReplicaRole]
+	busy    bool // a command is on its way
+	paused  bool // until lookDue
 }
 
 // New creates the actor; it is the actor's producer.
@@ -106,7 +110,7 @@ func (a *Actor) Started(ctx *runtime.Context) {
 func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case news.ImageChanged:
-		a.image = m.Image
+		a.image = m.Or(a.image)
 	case raft.LeaderInfo: // of the metadata
 		if m.Term >= a.term {
 			if m.IsLocal() && (!a.leading || m.Term > a.term) {
@@ -170,6 +174,9 @@ func (a *Actor) next(now time.Time) (metafsm.Command, string) {
 	if cmd := placement.ReplaceIdle(a.image, away(a.opts.ReplaceIdleAfter)); cmd != nil {
 		return cmd, "a replica without data on a node that is away gets a successor elsewhere"
 	}
+	if cmd, ok := a.surplus.due(placement.Surplus(a.image), now, surplusAfter); ok {
+		return &cmd, "a successor leaves that nobody needs"
+	}
 	if cmd, what := a.grow(); cmd != nil {
 		return cmd, what
 	}
@@ -178,22 +185,29 @@ func (a *Actor) next(now time.Time) (metafsm.Command, string) {
 
 // retire returns the retirement of a shard that nobody needs any more.
 func (a *Actor) retire(now time.Time) (metafsm.Command, string) {
-	ids := placement.SpareShards(a.image)
-	spare := make(map[uint64]time.Time, len(ids))
-	for _, id := range ids {
-		since, known := a.spare[id]
+	if id, ok := a.spare.due(placement.SpareShards(a.image), now, a.opts.RetireAfter); ok {
+		return &metafsm.RetireShard{Shard: id}, fmt.Sprintf("shard %d carries nothing any more and was retired", id)
+	}
+	return nil, ""
+}
+
+// lasting remembers since when things have been found at each look.
+type lasting[T comparable] map[T]time.Time
+
+// due takes what is found now, and returns the first of it that has lasted for a time.
+func (l *lasting[T]) due(found []T, now time.Time, after time.Duration) (first T, ok bool) {
+	next := make(lasting[T], len(found))
+	for _, x := range found {
+		since, known := (*l)[x]
 		if !known {
 			since = now
 		}
-		spare[id] = since
-	}
-	a.spare = spare
-	for _, id := range ids { // in their order: simulations repeat
-		if now.Sub(spare[id]) >= a.opts.RetireAfter {
-			return &metafsm.RetireShard{Shard: id}, fmt.Sprintf("shard %d carries nothing any more and was retired", id)
+		if next[x] = since; !ok && now.Sub(since) >= after {
+			first, ok = x, true
 		}
 	}
-	return nil, ""
+	*l = next
+	return first, ok
 }
 
 // fence returns a change of a broker's fence that is due.

@@ -78,7 +78,10 @@ type Options struct {
 }
 
 // ViewChanged carries the nodes that are alive, this one included.
-type ViewChanged struct{ Nodes []Node }
+type ViewChanged struct {
+	Version uint64 // of the view: what the actor is told when it starts may come after later news
+	Nodes   []Node
+}
 
 // PromiseAsked asks this node to take part in a plan.
 type PromiseAsked struct {
@@ -126,6 +129,7 @@ type Actor struct {
 	self  *runtime.Ref
 	retry *runtime.Timer
 	nodes []Node
+	seen  uint64 // the version of their view
 
 	promise *Plan // whom this node has promised itself to, perhaps itself
 	asking  bool  // if that plan still stands
@@ -154,7 +158,9 @@ func (a *Actor) Started(ctx *runtime.Context) {
 func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case ViewChanged:
-		a.nodes = m.Nodes
+		if m.Version >= a.seen {
+			a.seen, a.nodes = m.Version, m.Nodes
+		}
 	case *PromiseAsked:
 		m.Reply(a.promiseTo(&m.Plan))
 	case *PlanAsked:

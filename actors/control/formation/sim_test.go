@@ -359,3 +359,20 @@ func TestWaitingIsExplained(t *testing.T) {
 		"; c (h3:1) is here too, but was started with --expect 5; d is here too, but was started to join a cluster, without --expect", status[3])
 	require.Equal(t, "waiting for a node of the cluster to join; so does b (h2:1), c: only nodes that are started with --expect form one", status[0])
 }
+
+// Goal: a view that comes after a newer one changes nothing: gossip would not tell that one again,
+// and the cluster would never be formed.
+func TestOlderViewChangesNothing(t *testing.T) {
+	t.Parallel()
+	sim := runtime.NewSim(1, runtime.SimOptions{})
+	defer sim.Close()
+	status := ""
+	ref, err := sim.System().Spawn(runtime.Props{Name: "formation", New: func() runtime.Actor {
+		return formation.New(formation.Options{Self: "a", Expect: 3, Status: func(s string) { status = s }, Resume: func(*runtime.Ref) {}})
+	}})
+	require.NoError(t, err)
+	ref.Send(formation.ViewChanged{Version: 2, Nodes: []formation.Node{{Name: "a", Expect: 3}, {Name: "b", Expect: 3}}})
+	ref.Send(formation.ViewChanged{Version: 1, Nodes: []formation.Node{{Name: "a", Expect: 3}}})
+	sim.Run(1000)
+	require.Contains(t, status, "2 are here")
+}

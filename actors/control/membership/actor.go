@@ -146,7 +146,7 @@ func (a *Actor) Stopping(*runtime.Context) {
 func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case news.ImageChanged:
-		a.image = m.Image
+		a.image = m.Or(a.image)
 	case news.RoleChanged:
 		a.led(ctx, m)
 	case Look:

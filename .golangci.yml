@@ -101,6 +101,14 @@ linters:
             - { pkg: chronik/actors, desc: "bench and chaos speak Kafka and HTTP to a running node" }
             - { pkg: chronik/cluster, desc: "bench and chaos speak Kafka and HTTP to a running node" }
             - { pkg: chronik/wal, desc: "bench and chaos speak Kafka and HTTP to a running node" }
+        node:
+          files: ["**/actors/node/**", "!$test"]
+          deny:
+            - { pkg: chronik/actors/broker, desc: "a node does not know what it runs on" }
+            - { pkg: chronik/actors/simulation, desc: "a node does not know what it runs on" }
+            - { pkg: os, desc: "files come by the port wal/vfs" }
+            - { pkg: net/http, desc: "sockets are the owner's" }
+            - { pkg: crypto/rand, desc: "randomness comes in through a port" }
         quarantine-dragonboat:
           files: ["$all", "!**/cluster/raft/**", "!**/wal/*.go"]
           deny:
@@ -132,7 +140,7 @@ linters:
       - linters: [forbidigo]
         source: ctx\.Rand\(\)
       # Pure packages and actors may not read the clock or draw random numbers.
-      - path-except: (cluster/(metafsm|shardfsm|groupfsm|txnfsm|entry|placement|topicconfig)|protocol|actors/(core|shards/(partition|commit)|coordinators/(coordinator|grouplog)|peers/discovery))/|actors/peers/link/(actor|calls|frame|hello|metrics|network|outbox|session)\.go
+      - path-except: (cluster/(metafsm|shardfsm|groupfsm|txnfsm|entry|placement|topicconfig)|protocol|actors/(node|shards/(partition|commit)|coordinators/(coordinator|grouplog)|peers/discovery))/|actors/peers/link/(actor|calls|frame|hello|metrics|network|outbox|session)\.go
         linters: [forbidigo]
       - path: _test\.go
         linters: [forbidigo, funlen, errcheck, unparam, godot, gocritic, revive]

@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/node"
+	"chronik/actors/node/core/coretest"
 	"chronik/cluster/authz"
 	"chronik/cluster/metafsm"
 )
@@ -30,7 +32,7 @@ func TestRightsOfOperators(t *testing.T) {
 		res := machine.Apply(uint64(i+1), raw)
 		require.Zero(t, res.Code, res.Message)
 	}
-	b := &Broker{cfg: Config{SuperUsers: []string{"User:admin"}}}
+	b := &Broker{node: node.New(coretest.Ports(nil), node.Settings{}), cfg: Config{SuperUsers: []string{"User:admin"}}}
 	from := func(addr string) *http.Request { return &http.Request{RemoteAddr: addr} }
 	near, far := from("10.0.0.1:4"), from("10.0.0.2:4")
 	may := b.adminRights()
@@ -41,5 +43,5 @@ func TestRightsOfOperators(t *testing.T) {
 	require.True(t, may("alice", near, false))
 	require.False(t, may("alice", near, true))
 	require.False(t, may("alice", far, false))
-	require.True(t, (&Broker{}).adminRights()("bob", far, true))
+	require.True(t, (&Broker{node: node.New(coretest.Ports(nil), node.Settings{})}).adminRights()("bob", far, true))
 }

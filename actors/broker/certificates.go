@@ -99,7 +99,7 @@ func (b *Broker) ReloadFiles() error {
 func (b *Broker) followReload() {
 	for {
 		select {
-		case <-b.living.Done():
+		case <-b.node.Living.Done():
 			return
 		case s := <-b.cfg.Reload:
 			if b.cfg.GossipKeys == "" && len(b.certs.all()) == 0 {

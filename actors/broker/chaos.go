@@ -77,7 +77,7 @@ func (b *Broker) peerName(peer string) string {
 	} else if _, known := b.net.discovery.View().Find(peer); known {
 		name = peer
 	}
-	if name == b.identity.Name {
+	if name == b.node.Name {
 		return ""
 	}
 	return name
@@ -86,7 +86,7 @@ func (b *Broker) peerName(peer string) string {
 // allCredits returns the credits that bound what is in flight.
 func (b *Broker) allCredits() []*runtime.Credits {
 	var all []*runtime.Credits
-	if budget := b.servers.budget; budget != nil && b.ready.Load() {
+	if budget := b.servers.budget; budget != nil && b.node.Ready.Load() {
 		all = append(all, budget.Credits()...)
 	}
 	if links := b.net.links.Load(); links != nil {

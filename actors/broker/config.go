@@ -6,7 +6,9 @@ import (
 	"math"
 	"net"
 	"os"
+	"regexp"
 	"runtime"
+	"strconv"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -376,4 +378,31 @@ func (c *Config) validateAddrs() (errs []error) {
 		}
 	}
 	return errs
+}
+
+var validLabel = regexp.MustCompile(`^[A-Za-z0-9._:-]{1,128}$`)
+
+// validateName refuses what commands could not tell from a node's id.
+func (c *Config) validateName() error {
+	if c.Name == "" {
+		return nil
+	}
+	if _, err := strconv.Atoi(c.Name); err == nil || !validLabel.MatchString(c.Name) {
+		return fmt.Errorf("name %q: 1 to 128 letters, digits, '.', '_', ':' and '-' are allowed, and it must not be a number", c.Name)
+	}
+	return nil
+}
+
+// scrubRate is how fast files are read to check them.
+const scrubRate = 8 << 20
+
+// ensureRepairDefaults replaces zero values of the settings about repair.
+func (c *Config) ensureRepairDefaults() {
+	if c.ScrubBytesPerSecond == 0 {
+		c.ScrubBytesPerSecond = scrubRate
+	}
+	if c.ScrubInterval == 0 {
+		c.ScrubInterval = 7 * 24 * time.Hour
+	}
+	c.ScrubBytesPerSecond = min(c.ScrubBytesPerSecond, math.MaxInt32)
 }

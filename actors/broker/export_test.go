@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"chronik/actors/node/core"
 	"chronik/actors/runtime"
 	"chronik/cluster/metafsm"
 )
@@ -15,16 +16,16 @@ func (b *Broker) System() *runtime.System { return b.node.System }
 func (b *Broker) HeldRequestBytes() int64 { return b.servers.budget.InUse() }
 
 // IsReady tells if the node has started and nobody has closed it.
-func (b *Broker) IsReady() bool { return b.ready.Load() }
+func (b *Broker) IsReady() bool { return b.node.Ready.Load() }
 
 // CatchUp returns once the node has applied what was committed to the metadata when it
 // was called, or after a second at whose end it knows no leader.
 func (b *Broker) CatchUp(ctx context.Context) {
 	for ctx.Err() == nil {
-		once, cancel := context.WithTimeout(ctx, answerTimeout)
-		err := metadataPort{b}.Confirm(once)
+		once, cancel := context.WithTimeout(ctx, core.AnswerTimeout)
+		err := b.node.Confirm(once)
 		cancel()
-		if err == nil || b.controller() < 0 {
+		if err == nil || b.node.ControllerID() < 0 {
 			return
 		}
 	}

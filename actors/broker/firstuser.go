@@ -29,10 +29,10 @@ func (b *Broker) ensureUser(ctx context.Context) {
 	}
 	b.log.Warn().Err(err).Msg("nobody can log in yet: the first user could not be made, which is tried again")
 	b.servers.wg.Go(func() {
-		for b.living.Err() == nil && b.makeFirstUser(b.living) != nil {
+		for b.node.Living.Err() == nil && b.makeFirstUser(b.node.Living) != nil {
 			select {
 			case <-time.After(time.Second):
-			case <-b.living.Done():
+			case <-b.node.Living.Done():
 			}
 		}
 	})
@@ -41,11 +41,6 @@ func (b *Broker) ensureUser(ctx context.Context) {
 // makeFirstUser gives the cluster the user of the settings if it has none. All founders have the
 // same one, and so it does not matter whose comes first.
 func (b *Broker) makeFirstUser(ctx context.Context) error {
-	select {
-	case <-b.present:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 	image := b.node.Image.Load()
 	switch {
 	case len(image.Credentials()) > 0:

@@ -15,7 +15,7 @@ func (b *Broker) invite(life time.Duration) (*admin.Invitation, error) {
 	switch {
 	case b.cfg.Bundle == "" || b.cfg.ClusterTLS.Cert == "" || !b.cfg.AdminAccess.Login:
 		return nil, &admin.Refusal{Reason: "this node was not locked by --secure or --secure-bundle: new nodes need no token, only --join"}
-	case !b.ready.Load():
+	case !b.node.Ready.Load():
 		return nil, errors.New("this node is starting or stopping")
 	}
 	now := time.Now()

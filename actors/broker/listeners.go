@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"chronik/actors/node/core"
+	"chronik/actors/node/datadir"
 	"chronik/cluster/metafsm"
 )
 
@@ -112,7 +114,7 @@ func Check(cfg Config) error {
 	defer b.closePorts()
 	_, keysErr := loadGossipKeys(cfg.GossipKeys)
 	_, certsErr := openCertificates(&cfg)
-	return errors.Join(keysErr, certsErr, checkDir(cfg.FS, cfg.DataDir), b.listen())
+	return errors.Join(keysErr, certsErr, datadir.Check(cfg.FS, cfg.DataDir), b.listen())
 }
 
 // listen takes the node's ports, so that those that other processes have are found before any
@@ -138,7 +140,7 @@ func (b *Broker) listen() error {
 		}
 		adv.Name = l.Name
 		b.servers.advertise = append(b.servers.advertise, adv)
-		b.addrs.Listeners = append(b.addrs.Listeners, Listener{Name: l.Name, Addr: ln.Addr().String(), Advertise: hostPort(adv)})
+		b.addrs.Listeners = append(b.addrs.Listeners, Listener{Name: l.Name, Addr: ln.Addr().String(), Advertise: core.HostPort(adv)})
 	}
 	var err error
 	b.servers.adminLn, err = net.Listen("tcp", b.cfg.AdminAddr)
@@ -154,7 +156,7 @@ func (b *Broker) listen() error {
 	b.addrs.Admin = b.servers.adminLn.Addr().String()
 	b.addrs.Raft = b.net.raftLn.Addr().String()
 	raft, err := advertised("advertise-raft-addr", b.cfg.AdvertiseRaftAddr, b.net.raftLn.Addr())
-	b.net.raftAddr = hostPort(raft)
+	b.net.raftAddr = core.HostPort(raft)
 	return err
 }
 
@@ -201,8 +203,6 @@ func (b *Broker) listenerSetting(l *Listener) string {
 	}
 	return "listener " + l.Name
 }
-
-func hostPort(l metafsm.Listener) string { return net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))) }
 
 // advertised returns the address that others are told: the setting of that
 // name, or the bound one.

@@ -10,13 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"chronik/actors/control/controller"
-	"chronik/actors/control/formation"
-	"chronik/actors/core"
+	"chronik/actors/node/core"
 	"chronik/actors/peers/discovery"
 	"chronik/actors/peers/invite"
 	"chronik/actors/peers/link"
-	"chronik/actors/runtime"
 	"chronik/cluster/gossip"
 	"chronik/cluster/raft"
 )
@@ -24,7 +21,7 @@ import (
 // peersFile remembers the other nodes below the data directory.
 const peersFile = "peers"
 
-// network is how a node finds and reaches the others.
+// network is how a node finds and reaches the others. It implements core.Peers.
 type network struct {
 	raftLn    net.Listener
 	raftAddr  string // as others are told
@@ -32,28 +29,47 @@ type network struct {
 	gossip    *gossip.Gossip
 	discovery *discovery.Discovery
 	invited   invite.Book
-
 	host      atomic.Pointer[raft.Host]
-	clusterID atomic.Pointer[string] // empty until the node is in a cluster
-	nodeID    atomic.Int32           // 0 until the node is registered
-	parting   atomic.Pointer[parting]
 
-	mu        sync.Mutex // guards the rest
-	up        map[string]bool
-	lost      map[string]time.Time // since when peers are not up that were
-	strangers map[string]string    // the clusters of nodes that are in others
-	recalls   func(peer string)    // asks a peer that is reached what it knows, once the log is open
+	mu        sync.Mutex        // guards strangers
+	strangers map[string]string // the clusters of nodes that are in others
+}
+
+// View implements core.Peers.
+func (n *network) View() *discovery.View { return n.discovery.View() }
+
+// Stranger implements core.Peers.
+func (n *network) Stranger(name string) string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.strangers[name]
+}
+
+// Announce implements core.Peers.
+func (n *network) Announce(clusterID string, nodeID int32) {
+	n.discovery.SetIdentity(clusterID, nodeID)
+}
+
+// SetHealth implements core.Peers.
+func (n *network) SetHealth(h gossip.Health) { n.discovery.SetHealth(h) }
+
+// Forget implements core.Peers.
+func (n *network) Forget(name string) { n.discovery.Forget(name) }
+
+// Call implements core.Peers.
+func (n *network) Call(ctx context.Context, peer, method string, req []byte) ([]byte, error) {
+	return n.links.Load().Call(ctx, peer, method, req)
+}
+
+// CallBulk implements core.Peers.
+func (n *network) CallBulk(ctx context.Context, peer, method string, req []byte) ([]byte, error) {
+	return n.links.Load().CallBulk(ctx, peer, method, req)
 }
 
 // startNetwork starts gossip and the links to other nodes.
 func (b *Broker) startNetwork(ctx context.Context) error {
 	n := &b.net
-	clusterID := b.identity.ClusterID // a copy: the identity changes when the node joins
-	n.clusterID.Store(&clusterID)
-	b.node.Self = core.Self{Name: b.identity.Name, BootEpoch: b.identity.Boots, Listeners: b.servers.advertise, Rack: b.cfg.Rack, MaxLevel: b.cfg.MaxLevel}
-	b.node.Place.Store(b.identity.place())
-	n.nodeID.Store(b.identity.NodeID)
-	n.up, n.lost, n.strangers = make(map[string]bool), make(map[string]time.Time), make(map[string]string)
+	n.strangers = make(map[string]string)
 	self := b.gossipNode()
 	keys, err := loadGossipKeys(b.cfg.GossipKeys)
 	if err != nil {
@@ -61,7 +77,7 @@ func (b *Broker) startNetwork(ctx context.Context) error {
 	}
 	n.discovery = discovery.New(discovery.Options{
 		Self: self, Seeds: b.cfg.Join, FS: b.cfg.FS, Path: filepath.Join(b.cfg.DataDir, peersFile),
-		OnView: b.viewChanged, OnFatal: b.stop, Logger: b.log, Registerer: b.registry,
+		OnView: b.viewChanged, OnFatal: b.node.End, Logger: b.log, Registerer: b.registry,
 	})
 	n.gossip, err = gossip.Open(gossip.Options{
 		BindAddr: b.cfg.GossipAddr, AdvertiseAddr: b.cfg.AdvertiseGossipAddr, Self: self, Keys: keys, PlainToo: b.cfg.ClusterTLS.Optional, Events: n.heardOf, Logger: b.log, Registerer: b.registry,
@@ -84,17 +100,17 @@ func (b *Broker) startNetwork(ctx context.Context) error {
 		return ctx.Err()
 	}
 	links, err := link.Start(b.node.System, link.Options{
-		Self:     link.Identity{Name: b.identity.Name, ClusterID: func() string { return *n.clusterID.Load() }, BootEpoch: b.identity.Boots},
+		Self:     link.Identity{Name: b.node.Name, ClusterID: b.node.ClusterID, BootEpoch: b.node.BootEpoch},
 		Listener: n.raftLn, TLS: b.linkTLS(), PlainToo: b.cfg.ClusterTLS.Optional, Faults: b.chaos.links, Resolve: n.discovery.Resolve,
 		Unclustered: core.Unclustered,
 		OnFrame: func(peer string, frame []byte) error {
-			if host := n.host.Load(); host != nil && b.recall.knows(peer) {
+			if host := n.host.Load(); host != nil && b.node.Life.Knows(peer) {
 				return host.Receive(peer, frame)
 			}
 			return nil // not ready; Raft repeats what matters
 		},
-		OnCall: b.onCall, OnGuest: b.answerInvited, OnPeer: b.peerChanged,
-		Heartbeat: b.announcement, OnHeartbeat: b.heard,
+		OnCall: b.node.Answer, OnGuest: b.answerInvited, OnPeer: b.peerChanged,
+		Heartbeat: b.node.Examiner.Announcement, OnHeartbeat: b.node.Heard,
 		Logger: b.log, Registerer: b.registry,
 	})
 	if err != nil {
@@ -128,12 +144,12 @@ const firstJoinTimeout = 3 * time.Second
 // gossipNode is what the node tells about itself.
 func (b *Broker) gossipNode() gossip.Node {
 	n := gossip.Node{
-		Name: b.identity.Name, ClusterID: b.identity.ClusterID, NodeID: b.identity.NodeID, BootEpoch: b.identity.Boots,
-		KafkaAddr: hostPort(b.servers.advertise[0]),
+		Name: b.node.Name, ClusterID: b.node.ClusterID(), NodeID: b.node.ID(), BootEpoch: b.node.BootEpoch,
+		KafkaAddr: core.HostPort(b.servers.advertise[0]),
 		Version:   b.cfg.Version, RaftAddr: b.net.raftAddr, AdminAddr: reachable(b.addrs.Admin, b.net.raftAddr), Rack: b.cfg.Rack, Health: gossip.HealthStarting,
 	}
-	if b.identity.ClusterID == "" {
-		n.Expect = b.expect()
+	if b.node.ClusterID() == "" {
+		n.Expect = b.node.Life.Expect()
 	}
 	return n
 }
@@ -154,13 +170,18 @@ func reachable(addr, raft string) string {
 
 // viewChanged is called on discovery's turn.
 func (b *Broker) viewChanged(v *discovery.View) {
-	if b.node.Formation.Runs() {
-		b.node.Formation.Send(formation.ViewChanged{Nodes: b.candidates(v)})
-	}
 	if links := b.net.links.Load(); links != nil {
 		links.SetPeers(peersOf(v))
 	}
-	b.node.TellReached()
+	b.node.ViewChanged(v)
+}
+
+// peerChanged is called on a link's turn.
+func (b *Broker) peerChanged(peer string, up bool) {
+	if host := b.net.host.Load(); host != nil && !up {
+		host.PeerDown(peer)
+	}
+	b.node.PeerChanged(peer, up)
 }
 
 // peersOf returns the other nodes of the node's own cluster.
@@ -172,83 +193,6 @@ func peersOf(v *discovery.View) []string {
 		}
 	}
 	return names
-}
-
-// candidates are the live nodes as formation wants to know them. A node that takes the place
-// of a member joins that one's cluster and no other.
-func (b *Broker) candidates(v *discovery.View) []formation.Node {
-	var nodes []formation.Node
-	for _, e := range v.Nodes {
-		if f := b.former; f != nil && e.ClusterID != f.ClusterID && !e.Self {
-			continue
-		}
-		if e.State == discovery.Alive {
-			nodes = append(nodes, formation.Node{Name: e.Name, ClusterID: e.ClusterID, Expect: e.Expect, Addr: e.GossipAddr})
-		}
-	}
-	return nodes
-}
-
-// peerChanged is called on a link's turn.
-func (b *Broker) peerChanged(peer string, up bool) {
-	if host := b.net.host.Load(); host != nil && !up {
-		host.PeerDown(peer)
-		select {
-		case b.recall.parted <- struct{}{}:
-		default:
-		}
-	}
-	b.net.mu.Lock()
-	b.net.up[peer] = up
-	if up {
-		delete(b.net.lost, peer)
-	} else {
-		b.net.lost[peer] = time.Now()
-	}
-	recalls := b.net.recalls
-	b.net.mu.Unlock()
-	if up && recalls != nil {
-		recalls(peer)
-	}
-	b.tellCondition()
-	b.node.TellReached()
-	if up && b.ready.Load() {
-		go b.checkStanding(peer)
-	}
-}
-
-// heard takes a peer's heartbeat.
-func (b *Broker) heard(peer string, payload []byte) {
-	if _, err := b.node.Leaders.Heard(payload, time.Now()); err != nil {
-		b.log.Warn().Err(err).Str("peer", peer).Msg("heartbeat ignored")
-	}
-}
-
-// tellPeers sends a controller which processes are reached: links know that
-// somebody answers, gossip knows who it is. It ignores what it knows.
-func (b *Broker) tellPeers(ref *runtime.Ref) {
-	b.net.mu.Lock()
-	defer b.net.mu.Unlock()
-	v := b.net.discovery.View()
-	for peer, up := range b.net.up {
-		e, _ := v.Find(peer)
-		ref.Send(controller.PeerChanged{Name: peer, BootEpoch: e.BootEpoch, Up: up})
-	}
-	ref.Send(controller.PeerChanged{Name: b.identity.Name, BootEpoch: b.identity.Boots, Up: true})
-}
-
-// joined tells the others that this node is in a cluster. It may have a broker id
-// already, and lead shards before it announces that.
-func (n *network) joined(id identity) {
-	n.nodeID.Store(id.NodeID)
-	n.clusterID.Store(&id.ClusterID)
-	n.discovery.SetIdentity(id.ClusterID, 0)
-}
-
-// announce tells the others the node's broker id.
-func (n *network) announce(id identity) {
-	n.nodeID.Store(id.NodeID)
-	n.discovery.SetIdentity(id.ClusterID, id.NodeID)
 }
 
 // leaveTimeout bounds how long a stopping node waits for its goodbye to spread.

@@ -1,60 +1,39 @@
 package broker
 
 import (
-	"context"
-	"path/filepath"
+	"crypto/rand"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"chronik/actors/control/controller"
-	"chronik/actors/control/membership"
-	"chronik/actors/control/metadata"
 	"chronik/actors/coordinators/coordinator"
-	"chronik/actors/coordinators/transactions"
-	"chronik/actors/core"
+	"chronik/actors/health/doctor"
+	"chronik/actors/node"
+	"chronik/actors/node/core"
+	"chronik/actors/node/datadir"
+	"chronik/actors/node/integrity"
+	"chronik/actors/node/lifecycle"
+	"chronik/actors/peers/daytime"
+	"chronik/actors/runtime"
 	"chronik/actors/serve/handlers"
 	"chronik/actors/shards/checkpointer"
-	"chronik/actors/shards/commit"
 	"chronik/actors/shards/mover"
 	"chronik/actors/shards/retention"
-	"chronik/cluster/metafsm"
-	"chronik/cluster/raft"
+	"chronik/cluster/placement"
 	"chronik/cluster/replica"
-	"chronik/cluster/txnfsm"
-	"chronik/wal"
 	"chronik/wal/partlog"
 )
 
-// peers are the other nodes, by their links.
-type peers struct{ b *Broker }
-
-// LeaderOf implements core.Peers.
-func (p peers) LeaderOf(shard uint64) (*metafsm.Broker, error) { return p.b.leaderOf(shard) }
-
-// Call implements core.Peers.
-func (p peers) Call(ctx context.Context, peer, method string, req []byte) ([]byte, error) {
-	return p.b.net.links.Load().Call(ctx, peer, method, req)
-}
-
-// CallBulk implements core.Peers.
-func (p peers) CallBulk(ctx context.Context, peer, method string, req []byte) ([]byte, error) {
-	return p.b.net.links.Load().CallBulk(ctx, peer, method, req)
-}
-
-// engine is Raft with its log.
-type engine struct {
-	*raft.Host
-	log *wal.LogStore
-}
-
-// LastIndex implements core.Raft.
-func (e engine) LastIndex(shardID, replicaID uint64) uint64 {
-	return e.log.LastIndex(shardID, replicaID)
-}
-
-// NewProposer implements core.Raft.
-func (e engine) NewProposer(shardID uint64, onLost func(uint64)) commit.Proposer {
-	return e.Host.NewProposer(shardID, onLost)
+// ports are those of a process.
+func (b *Broker) ports() core.Ports {
+	machine := runtime.RealClock()
+	if b.chaos.clock != nil {
+		machine = b.chaos.clock
+	}
+	return core.Ports{
+		Work: runtime.Goroutines{}, Peers: &b.net, Machine: machine, Boot: daytime.MachineBoot, Random: func(p []byte) { rand.Read(p) },
+		Logger: b.log, Metrics: b.registry, Ended: b.ended,
+	}
 }
 
 const (
@@ -65,64 +44,58 @@ const (
 	producersShare = 16
 )
 
-// options are how this node does its work.
-func (b *Broker) options() *core.Options {
-	memory := coordinator.NewMemory(b.cfg.MemoryBytes / memberShare)
+// settings are how this node does its work.
+func (b *Broker) settings() node.Settings {
+	cfg := &b.cfg
+	b.storage.b = b
+	return node.Settings{
+		Self: core.Self{Label: cfg.Name, Rack: cfg.Rack, MaxLevel: cfg.MaxLevel},
+		Dir:  datadir.Options{FS: cfg.FS, Path: cfg.DataDir},
+		Life: lifecycle.Options{Expect: cfg.Expect, Seeded: len(cfg.Join) > 0, FormTimeout: cfg.FormTimeout, ShutdownTimeout: cfg.ShutdownTimeout, Storage: &b.storage},
+		Integrity: integrity.Options{
+			ScrubInterval: cfg.ScrubInterval, DigestInterval: cfg.DigestInterval,
+			ScrubPace: (&pacer{bytesPerSecond: cfg.ScrubBytesPerSecond}).wait, FillPace: (&pacer{bytesPerSecond: cfg.SnapshotBytesPerSecond}).wait,
+		},
+		Actors: b.actorOptions(), Facts: b.facts,
+	}
+}
+
+func (b *Broker) actorOptions() core.Options {
+	cfg := &b.cfg
+	memory := coordinator.NewMemory(cfg.MemoryBytes / memberShare)
 	b.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_coordinator_member_bytes", Help: "Bytes that members of consumer groups have brought along and that this node keeps.",
 	}, func() float64 { return float64(memory.Used()) }))
-	ended := b.measureTxns()
-	return &core.Options{
-		Placement: b.placementParams(),
-		Checkpointer: checkpointer.Options{
-			Interval: b.cfg.CheckpointInterval, Full: b.diskFull, Starved: b.starved, Reserve: &b.storage.reserve,
-			Metrics: checkpointer.NewMetrics(b.registry),
-		},
-		Metadata:   metadata.Options{Origin: randomUint64(), Leaderless: b.checkOwnStanding},
-		Controller: controller.Options{ReplaceAfter: b.cfg.ReplaceVoterAfter, RetireAfter: b.cfg.RetireShardAfter},
-		Membership: membership.Options{Offline: b.isOffline, Nodes: fitness{b}, Leader: b.leaderID, Parting: b.isParting},
-		Mover:      mover.Options{BytesPerSecond: b.cfg.MoveBytesPerSecond},
-		Retention: retention.Options{
-			Interval: b.cfg.RetentionInterval, Metrics: retention.NewMetrics(b.registry), Settled: b.time.Settled,
-			ProducerExpiration: b.cfg.ProducerExpiration, ProducerInterval: b.cfg.ProducerExpiryInterval,
-			IdleLimit: func(shardID uint64, beforeMs, latestMs int64) (int64, bool) {
-				return b.node.Shards.IdleLimit(shardID, beforeMs, latestMs, b.cfg.MemoryBytes/producersShare)
-			},
-		},
-		Cleaner: retention.CleanerOptions{
-			Interval: b.cfg.CleanerInterval, Logger: b.log, Settled: b.time.Settled, Pace: (&pacer{bytesPerSecond: cleanRate}).wait,
-		},
-		Queue: commit.Options{Metrics: commit.NewMetrics(b.registry), Doubtful: b.time.Doubtful},
-		Groups: coordinator.Options{
-			Latest: b.time.Latest, Settled: b.time.Settled, Groups: b.groupConfig(),
-			Memory: memory, Metrics: coordinator.NewMetrics(b.registry), OnStandings: b.health.setStandings,
-		},
-		OffsetsPartitions: b.cfg.OffsetsPartitions,
-		Transactions: transactions.Options{
-			Latest: b.time.Latest, Settled: b.time.Settled, Config: b.txnConfig,
-			OnEnd: func(how txnfsm.End) { ended[how].Inc() }, OnStanding: b.txns.set,
-		},
-		TransactionsPartitions: handlers.TransactionsPartitions,
-		Meta: replica.MetaOptions{
-			FS: b.cfg.FS, Dir: filepath.Join(b.cfg.DataDir, replicasDir), Log: b.storage.log, Logger: b.log, MaxLevel: b.cfg.MaxLevel,
-		},
-		Data: b.dataOptions, Full: b.lacksRoom, MayBegin: b.mayBegin, EndsFor: b.startsAnewFor,
-		Remove: func(id raft.Stored) {
-			b.removeNowOrLater(func() error { return b.removeReplica(id.ShardID, id.ReplicaID) })
-		},
-		Reached: b.tellPeers, OnImage: b.imageChanged, OnRole: b.poke,
+	return core.Options{
+		Placement:    placement.Params{DataShardsPerNode: cfg.DataShardsPerNode},
+		Checkpointer: checkpointer.Options{Interval: cfg.CheckpointInterval},
+		Controller:   controller.Options{ReplaceAfter: cfg.ReplaceVoterAfter, RetireAfter: cfg.RetireShardAfter},
+		Mover:        mover.Options{BytesPerSecond: cfg.MoveBytesPerSecond},
+		Retention:    retention.Options{Interval: cfg.RetentionInterval, ProducerExpiration: cfg.ProducerExpiration, ProducerInterval: cfg.ProducerExpiryInterval},
+		Cleaner:      retention.CleanerOptions{Interval: cfg.CleanerInterval, Pace: (&pacer{bytesPerSecond: cleanRate}).wait},
+		Groups:       coordinator.Options{Groups: b.groupConfig(), Memory: memory},
+
+		OffsetsPartitions: cfg.OffsetsPartitions, TransactionsPartitions: handlers.TransactionsPartitions,
+		ProducerBytes: cfg.MemoryBytes / producersShare, TrustClockAfter: cfg.TrustClockAfter, Data: b.dataOptions,
 	}
 }
 
 func (b *Broker) dataOptions(shardID, replicaID uint64) replica.DataOptions {
 	return replica.DataOptions{
-		FS: b.cfg.FS, Dir: filepath.Join(b.cfg.DataDir, replicasDir), Log: b.storage.log,
 		Partlog: partlog.Options{
-			Budget: b.storage.budget, Files: b.storage.files, Metrics: b.storage.metrics,
-			Log: b.storage.log.EntryFiles(shardID, replicaID), KeepBytes: b.cfg.KeepBytes, KeepRunBytes: b.cfg.KeepRunBytes,
-			SegmentBytes: b.cfg.SegmentBytes, Rolling: b.rolling,
-			Pace: b.storage.pace.wait, OnDamage: b.partitionDamaged,
+			Budget: b.storage.budget, Files: b.storage.files, Metrics: b.storage.metrics, Pace: b.storage.pace.wait,
+			Log: b.storage.log.EntryFiles(shardID, replicaID), KeepBytes: b.cfg.KeepBytes, KeepRunBytes: b.cfg.KeepRunBytes, SegmentBytes: b.cfg.SegmentBytes,
 		},
-		CheckpointBytes: b.cfg.CheckpointBytes, Logger: b.log, MaxLevel: b.cfg.MaxLevel,
+		CheckpointBytes: b.cfg.CheckpointBytes,
 	}
+}
+
+// facts adds what the doctor has to know of clients and certificates.
+func (b *Broker) facts(f *doctor.Facts) {
+	for _, s := range b.servers.kafka {
+		held, late := s.InFlight(f.Now.Add(-doctor.AnswerAfter))
+		f.Credits.Held += held
+		f.Requests = append(f.Requests, late...)
+	}
+	f.Credits.InUse, f.Certificates = b.servers.budget.InUse(), b.certFacts()
 }

@@ -11,17 +11,18 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"chronik/actors/health/admin"
+	"chronik/actors/node/core"
 	"chronik/actors/serve/conn"
 	"chronik/actors/serve/handlers"
 	"chronik/actors/serve/login"
 	"chronik/cluster/metafsm"
-	"chronik/cluster/replica"
 )
 
 func (b *Broker) serveAdmin() {
+	x := b.node.Examiner
 	b.servers.admin = admin.New(admin.Options{
-		Ready: b.notReady, Degraded: b.degraded, Health: b.unhealthy, Gatherer: b.registry,
-		Cluster: b.clusterStatus, Change: b.change, Chaos: b.chaosAgent, Topics: b.topics, Compare: b.compare, Diagnosis: b.diagnosis, Overview: b.overview,
+		Ready: x.NotReady, Degraded: b.degraded, Health: x.Unhealthy, Gatherer: b.registry, Cluster: x.Cluster, Diagnosis: x.Diagnosis, Overview: x.Overview,
+		Change: b.node.Change, Chaos: b.chaosAgent, Topics: b.node.Keeper.Topics, Compare: b.node.Keeper.Compare,
 		Invite: b.invite, Names: b.ownNames(), Access: b.adminAccess(), ConnsMax: adminConnsMax(maxOpenFiles()),
 	}, b.servers.adminLn)
 	b.servers.wg.Go(func() {
@@ -31,17 +32,33 @@ func (b *Broker) serveAdmin() {
 	})
 }
 
-// metadataPort gives handlers the node's metadata.
-type metadataPort struct{ b *Broker }
-
-func (m metadataPort) Image() *metafsm.Image { return m.b.node.Image.Load() }
-
-func (m metadataPort) Propose(ctx context.Context, cmd metafsm.Command) (metafsm.Result, error) {
-	return m.b.node.Client().Propose(ctx, cmd)
+// degraded names what this node does not serve though it is ready.
+func (b *Broker) degraded() []string {
+	out := b.node.Examiner.Degraded()
+	if b.node.Ready.Load() { // there is no discovery before
+		if foreign := b.net.discovery.Foreign(); foreign != "" {
+			out = append(out, foreign)
+		}
+	}
+	return append(out, b.node.Keeper.Offline()...)
 }
 
-// Confirm implements handlers.Metadata.
-func (m metadataPort) Confirm(ctx context.Context) error { return m.b.node.Confirm(ctx) }
+// shardsPort gives handlers the shards' Raft groups.
+type shardsPort struct{ *core.Node }
+
+// ReadIndex implements handlers.Shards.
+func (p shardsPort) ReadIndex(ctx context.Context, shardID uint64) error {
+	return p.Raft.ReadIndex(ctx, shardID)
+}
+
+// metadataPort gives handlers the node's metadata.
+type metadataPort struct{ *core.Node }
+
+func (m metadataPort) Image() *metafsm.Image { return m.Node.Image.Load() }
+
+func (m metadataPort) Propose(ctx context.Context, cmd metafsm.Command) (metafsm.Result, error) {
+	return m.Client().Propose(ctx, cmd)
+}
 
 func (b *Broker) serveKafka() {
 	conns := connsMax(maxOpenFiles(), b.cfg.MemoryBytes, len(b.servers.kafkaLns))
@@ -63,18 +80,18 @@ func (b *Broker) serveKafka() {
 	}
 	h := handlers.New(handlers.Options{
 		Config: handlers.Config{
-			BrokerID: b.identity.NodeID, MaxLevel: b.cfg.MaxLevel, AutoCreateTopics: !b.cfg.NoAutoCreateTopics,
+			BrokerID: b.node.ID(), MaxLevel: b.cfg.MaxLevel, AutoCreateTopics: !b.cfg.NoAutoCreateTopics,
 			DefaultPartitions: b.cfg.DefaultPartitions, OffsetsPartitions: b.cfg.OffsetsPartitions,
-			Placement: b.placementParams(), FetchBytesMax: fetchBytesMax,
+			Placement: b.node.Placement(), FetchBytesMax: fetchBytesMax,
 			ResponseBytes: b.cfg.MemoryBytes / 8,
 			Rack:          b.cfg.Rack, RackAware: b.cfg.ReplicaSelector == SelectRackAware,
 			DataDir: b.dataDir(), BrokerConfigs: b.brokerConfigs(),
 		},
-		Metadata: metadataPort{b}, Partitions: &b.node.Table, Leaders: &b.node.Leaders, Shards: shardsPort{b}, Controller: b.controller,
-		Settling:     b.settling,
+		Metadata: metadataPort{b.node.Node}, Partitions: &b.node.Table, Leaders: &b.node.Leaders, Shards: shardsPort{b.node.Node}, Controller: b.node.ControllerID,
+		Settling:     b.node.Settling,
 		DiskUsage:    b.diskUsage,
 		Coordinators: &b.node.Groups, Transactions: &b.node.Txns,
-		Authorizer: authorizer, GuardsLogins: guarded, ProducerIDs: &b.node.Txns.IDs, Now: b.time.Latest, Audit: b.audit, Logger: b.log, Registerer: b.registry,
+		Authorizer: authorizer, GuardsLogins: guarded, ProducerIDs: &b.node.Txns.IDs, Now: b.node.Clock.Latest, Audit: b.audit, Logger: b.log, Registerer: b.registry,
 	})
 	b.servers.handler = h
 	metrics := conn.NewMetrics(b.registry)
@@ -121,7 +138,7 @@ const (
 // port instead has to ask for the metadata, and some clients do that only every 5 s. It is
 // a courtesy: a stop without time for it is none the worse.
 func (b *Broker) redirectClients(ctx context.Context) error {
-	stays := func(n *metafsm.Broker) bool { return !b.isStopping(n.ID) }
+	stays := func(n *metafsm.Broker) bool { return !b.node.IsStopping(n.ID) }
 	if b.servers.handler == nil || !slices.ContainsFunc(b.node.Image.Load().Brokers(), stays) {
 		return nil // there is nobody else
 	}
@@ -145,10 +162,11 @@ func (b *Broker) redirectClients(ctx context.Context) error {
 	return nil
 }
 
-func (b *Broker) stopKafka() {
+func (b *Broker) stopKafka(context.Context) error {
 	for _, s := range b.servers.kafka {
 		s.Stop()
 	}
+	return nil
 }
 
 // awaitRequests waits until the requests under way are answered.
@@ -158,16 +176,6 @@ func (b *Broker) awaitRequests(ctx context.Context) error {
 		errs = append(errs, s.Wait(ctx))
 	}
 	return errors.Join(errs...)
-}
-
-// controller returns the broker id of the node that leads the metadata shard,
-// -1 if that is not known.
-func (b *Broker) controller() int32 {
-	leader, err := b.leaderOf(MetaShard)
-	if err != nil {
-		return -1
-	}
-	return leader.ID
 }
 
 // fetchBytesMax bounds the record bytes of one fetch response.
@@ -185,31 +193,6 @@ func (b *Broker) dataDir() string {
 func (b *Broker) diskUsage() (total, usable int64, ok bool) {
 	u, err := b.cfg.FS.DiskUsage(b.cfg.DataDir)
 	return int64(u.TotalBytes), int64(u.AvailBytes), err == nil && u.TotalBytes > 0
-}
-
-// lastCheckpoint makes the next start fast: it has little to replay. When the disk
-// has no time for it, that start takes some seconds longer and nothing else.
-func (b *Broker) lastCheckpoint(ctx context.Context) error {
-	if b.failed.Load() {
-		return errors.New("skipped after a storage failure")
-	}
-	ctx, cancel := context.WithTimeout(ctx, b.cfg.ShutdownTimeout/2)
-	defer cancel()
-	for _, s := range b.node.Shards.All() {
-		_, err := s.Checkpoint(ctx)
-		switch {
-		case err == nil:
-		case replica.LacksRoom(err):
-			b.log.Info().Err(err).Msg("no room for a last checkpoint; the next start replays the log")
-		case ctx.Err() != nil && errors.Is(err, ctx.Err()):
-			b.log.Info().Msg("no time for a last checkpoint; the next start replays the log")
-			return nil
-		default:
-			b.fail(err)
-			return err
-		}
-	}
-	return nil
 }
 
 func hostName() string {

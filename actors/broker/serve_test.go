@@ -2,48 +2,23 @@ package broker
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/runtime"
+	"chronik/actors/node"
+	"chronik/actors/node/core/coretest"
 	"chronik/actors/serve/handlers"
 	"chronik/cluster/gossip"
 )
 
-type checkpointFunc func(ctx context.Context) (uint64, error)
-
-func (f checkpointFunc) Checkpoint(ctx context.Context) (uint64, error) { return f(ctx) }
-
-// A disk without time for a last checkpoint does not make a stop fail, since the next
-// start replays the log; an error of the storage does.
-func TestLastCheckpoint(t *testing.T) {
-	t.Parallel()
-	slow := func(ctx context.Context) (uint64, error) {
-		<-ctx.Done()
-		return 0, ctx.Err()
-	}
-	broken := errors.New("input/output error")
-	for _, c := range []struct {
-		checkpoint checkpointFunc
-		want       error
-	}{
-		{slow, nil},
-		{func(context.Context) (uint64, error) { return 7, nil }, nil},
-		{func(ctx context.Context) (uint64, error) {
-			<-ctx.Done()
-			return 0, broken
-		}, broken},
-	} {
-		b := &Broker{cfg: Config{ShutdownTimeout: time.Millisecond}, fatal: make(chan error, 1)}
-		b.node.Shards.Add(2, c.checkpoint)
-		require.ErrorIs(t, b.lastCheckpoint(t.Context()), c.want)
-		require.Equal(t, c.want != nil, b.failed.Load())
-	}
+// besides returns node 2 of two nodes, which knows the first one by gossip.
+func besides(t *testing.T, first gossip.Node) *Broker {
+	b := &Broker{node: node.New(coretest.Ports(nil), node.Settings{})}
+	coretest.Second(t, b.node.Node, first)
+	return b
 }
 
 // To tell clients where the leaders have gone is a courtesy: a stop that has no time for it is
@@ -70,18 +45,6 @@ func TestLastNodeSendsNobodyElsewhere(t *testing.T) {
 			require.Equal(t, waits, time.Since(began) > 0)
 		}
 	})
-}
-
-// A shard that the cluster gives to a node which is stopping does not make it fail.
-func TestNewShardsDoNotFailAStop(t *testing.T) {
-	t.Parallel()
-	b := &Broker{fatal: make(chan error, 1)}
-	system := runtime.NewSystem(runtime.Options{Name: "stopping"})
-	require.NoError(t, system.Shutdown(t.Context()))
-	_, err := system.Spawn(runtime.Props{Name: "commit/2.1", New: func() runtime.Actor { return nil }})
-	b.fail(fmt.Errorf("shard 2: commit queue: %w", err))
-	require.False(t, b.failed.Load())
-	require.Empty(t, b.fatal)
 }
 
 // However few descriptors there are, clients leave some to the files of the node, which

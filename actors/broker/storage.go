@@ -1,80 +1,86 @@
 package broker
 
 import (
+	"context"
+	"errors"
 	"fmt"
-	"path/filepath"
+	"hash/fnv"
 
-	"chronik/actors/core"
+	"chronik/actors/node/core"
+	"chronik/actors/node/datadir"
+	"chronik/actors/node/lifecycle"
+	"chronik/actors/peers/link"
 	"chronik/actors/shards/checkpointer"
-	"chronik/cluster/metafsm"
+	"chronik/actors/shards/commit"
 	"chronik/cluster/raft"
+	"chronik/cluster/replica"
 	"chronik/wal"
 	"chronik/wal/partlog"
 	"chronik/wal/vfs"
 )
 
-// Directories below the data directory.
-const (
-	walDir      = "wal"
-	raftDir     = "raft"
-	replicasDir = "replicas"
-)
+// storage is the write-ahead log and Raft on it. It implements lifecycle.Storage.
+type storage struct {
+	b       *Broker
+	log     *wal.LogStore
+	raft    *raft.Host
+	budget  *partlog.Budget
+	files   *partlog.FileCache
+	pace    *pacer
+	metrics *partlog.Metrics
+	broken  bool // the log has failed while it was closed
+}
 
-// MetaShard is the id of the metadata shard, the same in every cluster.
-const MetaShard = core.MetaShard
+// ReadMark implements lifecycle.Storage.
+func (*storage) ReadMark(fsys vfs.FS, dir string) (wal.Mark, error) { return wal.ReadMark(fsys, dir) }
 
-// openStorage opens the write-ahead log and Raft on it.
-func (b *Broker) openStorage() error {
-	b.storage.reserve.fs, b.storage.reserve.dir = b.cfg.FS, b.cfg.DataDir
-	b.storage.reserve.find()
-	opts := wal.Options{
-		FS: b.cfg.FS, Dir: filepath.Join(b.cfg.DataDir, walDir),
+// OpenLog implements lifecycle.Storage.
+func (s *storage) OpenLog() (_ core.Log, err error) {
+	b, n := s.b, s.b.node
+	// It never returns, so that the log lets go of none of Raft's workers. Raft would end the process
+	// with a panic of its own before the owner of the broker could say why and exit with ExitStorage.
+	failForGood := func(err error) {
+		n.Fatal(err)
+		select {}
+	}
+	s.log, err = wal.Open(wal.Options{
+		FS: b.cfg.FS, Dir: n.Dir.Join(datadir.LogDir),
 		CacheBytes: min(b.cfg.MemoryBytes/16, logCacheMax),
 		// The log keeps what the tails hold, and what comes while that is flushed.
 		PressureBytes: logBytesMin + b.cfg.TailBytes*3/2,
 		Logger:        b.log.With().Str("component", "wal").Logger(), Registerer: b.registry,
 		Events: wal.Events{
-			OnFatal:     b.failForGood,
-			OnPressure:  func(shardID, _ uint64) { b.node.Checkpointer.Send(checkpointer.Due{ShardID: shardID, Pressed: true}) },
-			OnNoRoom:    b.storage.reserve.spendOnStart,
-			OnDiskState: func(wal.DiskState) { b.roomChanged() },
-			OnCorruption: func(shardID, _ uint64, err error) {
-				b.failForGood(fmt.Errorf("shard %d: %w", shardID, err))
-			},
+			OnFatal:      failForGood,
+			OnPressure:   func(shardID, _ uint64) { n.Checkpointer.Send(checkpointer.Due{ShardID: shardID, Pressed: true}) },
+			OnNoRoom:     n.Dir.Reserve.SpendOnStart,
+			OnDiskState:  func(wal.DiskState) { n.RoomChanged() },
+			OnCorruption: func(shardID, _ uint64, err error) { failForGood(fmt.Errorf("shard %d: %w", shardID, err)) },
 		},
-	}
-	log, err := wal.Open(opts)
-	for vfs.IsFull(err) && b.storage.reserve.spendOnStart() {
-		log, err = wal.Open(opts)
-	}
-	if err != nil {
-		return fmt.Errorf("write-ahead log: %w", err)
-	}
-	b.storage.log = log
-	if err := b.markLog(); err != nil {
-		return err
-	}
-	if err := b.startRecall(); err != nil {
-		return err
-	}
-	host, err := raft.Open(raft.Options{
-		Dir: filepath.Join(b.cfg.DataDir, raftDir), FS: b.cfg.FS,
-		NodeName: b.identity.Name, DeploymentID: b.identity.deploymentID(),
-		Log: log, Logger: b.log, OnLeader: b.leaderChanged, OnRemoved: b.node.ReplicaRemoved, DiskFull: b.diskFull, OnRoom: b.roomChanged, OnForgotten: b.replicaForgot, Promises: b.loadPromises(),
-		Wire: wire{b.net.links.Load(), &b.recall}, ForwardProposals: func(shardID uint64) bool { return shardID == MetaShard },
-		CatchUp:    raft.CatchUp{SnapshotBytesPerSecond: b.cfg.SnapshotBytesPerSecond, RetainBytes: b.cfg.RetainLogBytes},
-		Registerer: b.registry,
+	})
+	return logStore{s.log}, err
+}
+
+// OpenRaft implements lifecycle.Storage.
+func (s *storage) OpenRaft(promises []raft.Promise) (_ core.Raft, err error) {
+	b, n := s.b, s.b.node
+	deployment := fnv.New64a() // keeps Raft traffic of different clusters apart
+	deployment.Write([]byte(n.ClusterID()))
+	s.raft, err = raft.Open(raft.Options{
+		Dir: n.Dir.Join(datadir.RaftDir), FS: b.cfg.FS, NodeName: n.Name, DeploymentID: max(deployment.Sum64(), 1), Log: s.log,
+		OnLeader: n.LeaderChanged, OnRemoved: n.ReplicaRemoved, DiskFull: n.DiskFull, OnRoom: n.RoomChanged, OnForgotten: n.Life.ReplicaForgot, Promises: promises,
+		Wire: wire{b.net.links.Load(), n.Life}, ForwardProposals: func(shardID uint64) bool { return shardID == MetaShard },
+		CatchUp: raft.CatchUp{SnapshotBytesPerSecond: b.cfg.SnapshotBytesPerSecond, RetainBytes: b.cfg.RetainLogBytes},
+		Logger:  b.log, Registerer: b.registry,
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	b.storage.raft, b.node.Raft = host, engine{host, log}
-	b.net.host.Store(host)
-	b.storage.budget = partlog.NewBudget(b.cfg.TailBytes)
-	b.storage.pace = &pacer{budget: b.storage.budget, bytesPerSecond: writeBehindRate}
-	b.storage.metrics = partlog.NewMetrics(b.registry)
-	b.storage.files = partlog.NewFileCache(min(maxLogFiles, maxOpenFiles()/4))
-	return nil
+	b.net.host.Store(s.raft)
+	s.budget = partlog.NewBudget(b.cfg.TailBytes)
+	s.pace = &pacer{budget: s.budget, bytesPerSecond: writeBehindRate}
+	s.metrics = partlog.NewMetrics(b.registry)
+	s.files = partlog.NewFileCache(min(maxLogFiles, maxOpenFiles()/4))
+	return engine{s.raft, s.log}, nil
 }
 
 // logBytesMin is how large the log may get, however small the tails are, before
@@ -90,54 +96,59 @@ const logCacheMax = 32 << 20
 // and from there to their segments.
 const maxLogFiles = 4096
 
-// leaderChanged is called on Raft's listener goroutine.
-func (b *Broker) leaderChanged(info raft.LeaderInfo) {
-	if info.IsLocal() {
-		b.log.Info().Uint64("shard", info.ShardID).Uint64("term", info.Term).Msg("this node leads the shard")
-	}
-	b.node.LeaderChanged(info)
+// logStore implements core.Log.
+type logStore struct{ *wal.LogStore }
+
+// Rescue implements core.Log.
+func (l logStore) Rescue(ctx context.Context, opts replica.DataOptions, r replica.Rescue) error {
+	return replica.RescueData(ctx, l.LogStore, opts, r)
 }
 
-// imageChanged is called on the metadata shard's apply goroutine.
-func (b *Broker) imageChanged(before, image *metafsm.Image) {
-	if before != nil && before.BrokerByName(b.identity.Name) != nil && image.BrokerByName(b.identity.Name) == nil {
-		b.stop(ErrRemoved)
-	}
-	b.registerLabel(image)
-	b.poke()
+// engine is Raft with its log.
+type engine struct {
+	*raft.Host
+	log *wal.LogStore
 }
 
-// mayBegin tells if a replica may be started, which gets the files of the node's former one if
-// it is new.
-func (b *Broker) mayBegin(id raft.Stored, fresh bool) (bool, error) {
-	may, err := b.isPresent(id)
-	if may && fresh {
-		err = b.inherit(id.ShardID, id.ReplicaID)
-	}
-	return may && err == nil, err
+// LastIndex implements core.Raft.
+func (e engine) LastIndex(shardID, replicaID uint64) uint64 {
+	return e.log.LastIndex(shardID, replicaID)
 }
 
-// rolling returns when segments of a partition end, by the present
-// configuration of its topic.
-func (b *Broker) rolling(partition uint64) partlog.Rolling {
-	image := b.node.Image.Load()
-	if image == nil {
-		return partlog.Rolling{}
+// NewProposer implements core.Raft.
+func (e engine) NewProposer(shardID uint64, onLost func(uint64)) commit.Proposer {
+	return e.Host.NewProposer(shardID, onLost)
+}
+
+// wire is the links as Raft may use them.
+type wire struct {
+	links *link.Network
+	life  *lifecycle.Life
+}
+
+// Post implements raft.Wire.
+func (w wire) Post(peer string, f raft.Frame) bool {
+	return w.life.Knows(peer) && w.links.Post(peer, f)
+}
+
+// closeRaft ends Raft and its log. After a storage failure their goroutines wait
+// for ever, and the data directory stays locked: only the end of the process
+// ends them. A full disk is no failure.
+func (b *Broker) closeRaft(context.Context) error {
+	if b.node.Failed() {
+		return errors.New("not stopped after a storage failure")
 	}
-	t, _, ok := image.Partition(partition)
-	for _, m := range image.Moves() {
-		if m.NewID == partition { // on its way here
-			t = image.TopicByID(m.Topic)
-			ok = t != nil
+	closed := make(chan error, 1)
+	go func() { closed <- b.storage.raft.Close() }()
+	select {
+	case err := <-closed:
+		if _, full := errors.AsType[*wal.RoomError](err); full {
+			b.log.Warn().Err(err).Msg("stopped on a full disk: what came last could not be written, and nobody was told that it was; all that was acknowledged is there")
+			return nil
 		}
+		return err
+	case <-b.storage.log.Failed():
+		b.storage.broken = true
+		return errors.New("the log has failed, and Raft with it")
 	}
-	if !ok {
-		return partlog.Rolling{}
-	}
-	r := partlog.Rolling{Bytes: t.Config.SegmentBytes, Millis: t.Config.SegmentMs}
-	if t.Config.Compacts() {
-		// What is not sealed cannot be compacted.
-		r.Millis = min(r.Millis, t.Config.MaxCompactionLagMs)
-	}
-	return r
 }

@@ -118,6 +118,7 @@ type virtualTimer struct {
 	clock *VirtualClock
 	call  func()
 	when  time.Time
+	nanos int64 // when, to compare by
 	seq   uint64
 	index int // place in the heap, -1 if not armed
 }
@@ -143,6 +144,7 @@ func (t *virtualTimer) Reset(d time.Duration) bool {
 	}
 	c.seq++
 	t.when, t.seq = c.now.Add(max(d, 0)), c.seq
+	t.nanos = t.when.UnixNano()
 	heap.Push(&c.heap, t)
 	return armed
 }
@@ -153,10 +155,8 @@ type timerHeap []*virtualTimer
 func (h timerHeap) Len() int { return len(h) }
 
 func (h timerHeap) Less(i, j int) bool {
-	if !h[i].when.Equal(h[j].when) {
-		return h[i].when.Before(h[j].when)
-	}
-	return h[i].seq < h[j].seq
+	a, b := h[i], h[j]
+	return a.nanos < b.nanos || a.nanos == b.nanos && a.seq < b.seq
 }
 
 func (h timerHeap) Swap(i, j int) {

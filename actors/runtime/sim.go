@@ -29,6 +29,9 @@ const (
 
 // SimOptions configure a simulation. The zero value is usable.
 type SimOptions struct {
+	// Await is how [System.Drain] and [System.Shutdown] wait, if they are called from inside of
+	// the simulation; false means in vain. Default: they run it.
+	Await func(ctx context.Context, done <-chan struct{}) bool
 	// Policy picks what runs next. Default Uniform.
 	Policy Policy
 	// Start is what the virtual clock shows first. Default 2026-01-01 UTC.
@@ -115,9 +118,12 @@ func (s *Sim) System() *System { return s.systems[0] }
 // NewSystem adds a system, a node of its own, to the simulation. Actors of
 // different systems may send to each other; what stands for the network should
 // be of class Net.
-func (s *Sim) NewSystem(name string) *System {
+func (s *Sim) NewSystem(name string) *System { return s.NewSystemOn(name, s.NewClock()) }
+
+// NewSystemOn is NewSystem with a clock that goes by one of [Sim.NewClock].
+func (s *Sim) NewSystemOn(name string, clock Clock) *System {
 	opts := Options{
-		Name: name, Workers: 1, Clock: &simClock{VirtualClock: s.clock, start: s.start}, Seed: s.seed, Logger: s.opts.Logger,
+		Name: name, Workers: 1, Clock: clock, Seed: s.seed, Logger: s.opts.Logger,
 		Supervision: s.opts.Supervision, OnGiveUp: s.opts.OnGiveUp,
 		Watchdog: WatchdogOptions{Interval: -1},
 	}
@@ -132,21 +138,26 @@ func (s *Sim) NewSystem(name string) *System {
 	return sys
 }
 
-// simClock is a node's clock: it shows the virtual time or, if somebody has set
+// SimClock is a machine's clock: it shows the virtual time or, if somebody has set
 // it, another one. Timers do not notice.
-type simClock struct {
+type SimClock struct {
 	*VirtualClock
 	start time.Time
-	off   time.Duration
+	Off   time.Duration // by how much it is wrong
 }
 
-func (c *simClock) Now() time.Time { return c.VirtualClock.Now().Add(c.off) }
+// NewClock returns the clock of one more machine.
+func (s *Sim) NewClock() *SimClock { return &SimClock{VirtualClock: s.clock, start: s.start} }
 
-func (c *simClock) Elapsed() time.Duration { return c.VirtualClock.Now().Sub(c.start) }
+// Now implements [Clock].
+func (c *SimClock) Now() time.Time { return c.VirtualClock.Now().Add(c.Off) }
+
+// Elapsed implements [Monotonic].
+func (c *SimClock) Elapsed() time.Duration { return c.VirtualClock.Now().Sub(c.start) }
 
 // SetClock has a system's clock show a time that is off by so much, as if somebody
 // had set the clock of the machine.
-func (s *Sim) SetClock(sys *System, off time.Duration) { sys.clock.(*simClock).off = off }
+func (s *Sim) SetClock(sys *System, off time.Duration) { sys.clock.(*SimClock).Off = off }
 
 // Crash ends a system as a power cut does: nothing is stopped, drained or
 // failed, what waits is gone. Later messages to its actors fail. Crash is called
@@ -230,7 +241,8 @@ func (s *Sim) step() bool {
 	s.steps++
 	if len(s.runnable) == 0 || (timers && s.chance(s.opts.TimerRace)) {
 		s.current = "clock"
-		s.decide("clock", next.Sub(s.start).String())
+		s.hash = (s.hash ^ uint64(next.UnixNano())) * fnvPrime
+		s.decide("clock", "")
 		s.clock.runNext(next)
 		return true
 	}
@@ -329,7 +341,10 @@ func (d *simDispatcher) batchLimit() int {
 func (d *simDispatcher) turns() []turn { return nil }
 
 // await runs the simulation until done is closed; false if it comes to rest before.
-func (d *simDispatcher) await(_ context.Context, done <-chan struct{}) bool {
+func (d *simDispatcher) await(ctx context.Context, done <-chan struct{}) bool {
+	if d.opts.Await != nil {
+		return d.opts.Await(ctx, done)
+	}
 	closed := func() bool {
 		select {
 		case <-done:

@@ -16,6 +16,8 @@ type Work interface {
 	Within(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
 	// Left returns how long ctx lasts, false if it has no end.
 	Left(ctx context.Context) (time.Duration, bool)
+	// Now returns a moment to measure by: nobody sets this clock.
+	Now() time.Time
 }
 
 // Goroutines is the [Work] of a process.
@@ -44,3 +46,6 @@ func (Goroutines) Left(ctx context.Context) (time.Duration, bool) {
 	end, ok := ctx.Deadline()
 	return time.Until(end), ok
 }
+
+// Now implements [Work].
+func (Goroutines) Now() time.Time { return time.Now() }

@@ -74,7 +74,7 @@ func (a *admin) create(name string, partitions int, overrides []metafsm.Override
 	}
 	a.change(n, &metafsm.CreateTopic{
 		Name: name, ID: id, Internal: isInternal(name), Factor: plan.Factor, FollowsTarget: plan.FollowsTarget,
-		Shards: plan.Shards, Overrides: overrides,
+		Shards: plan.Shards, Overrides: overrides, Terms: metafsm.TermsOf(n.Image.Load(), n.Leaders.Terms()),
 	}, again)
 }
 
@@ -82,22 +82,17 @@ func isInternal(name string) bool {
 	return name == handlers.OffsetsTopic || name == handlers.TransactionsTopic
 }
 
-// prepare has the topics of the workload exist, and before that the level that transactions
+// prepare has the topics of the workload exist, once the cluster has the level that transactions
 // need.
 func (a *admin) prepare(then func()) {
 	if n := a.node(); a.c.w.weather.transactions && (n == nil || n.Image.Load().Level() < metafsm.MaxLevel) {
-		again := func() { a.c.w.sim.After(100*time.Millisecond, a.name, func() { a.prepare(then) }) }
-		if n == nil {
-			again()
-			return
-		}
-		a.change(n, &metafsm.SetLevel{Level: metafsm.MaxLevel}, again)
+		a.c.w.sim.After(100*time.Millisecond, a.name, func() { a.prepare(then) })
 		return
 	}
 	compacted := []metafsm.Override{{Key: "cleanup.policy", Value: "compact"}, {Key: "min.cleanable.dirty.ratio", Value: "0"}}
 	topics := []topicSpec{
 		{handlers.OffsetsTopic, offsetsPartitions, compacted},
-		{topicPlain, topicPartitions, nil},
+		{topicPlain, topicPartitions, []metafsm.Override{{Key: "retention.ms", Value: "3600000"}}}, // less than clocks are wrong
 		{topicTrimmed, topicPartitions, []metafsm.Override{{Key: "retention.bytes", Value: fmt.Sprint(retainedBytes)}}},
 	}
 	if a.c.w.weather.compact {

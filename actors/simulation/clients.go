@@ -80,7 +80,7 @@ func (c *clients) deliver(client string, k *conn, n *node) {
 	}
 	r := k.queue[0]
 	k.queue = k.queue[1:]
-	if !n.up || r.ended {
+	if !n.serves() || r.ended {
 		return
 	}
 	reply := func(answer any) {
@@ -101,6 +101,7 @@ type clientOp struct {
 	n       *node
 	life    int
 	answers int
+	held    bool // by what stands for a request handler
 	reply   func(any)
 }
 
@@ -152,12 +153,9 @@ func (c *clients) open() int {
 	return n
 }
 
-// serves tells if the node takes requests of clients: it knows the cluster.
-func (n *node) serves() bool { return n.up && n.Replicas.Runs() && n.Image.Load() != nil }
-
 // find returns what a request handler finds of a partition that the node leads.
 func (n *node) find(topic string, index int32) (*partition.Handle, *partlog.Log, *kerr.Error) {
-	if n.Image.Load() == nil {
+	if !n.serves() {
 		return nil, nil, kerr.NotLeaderForPartition
 	}
 	t := n.Image.Load().Topic(topic)
@@ -233,12 +231,13 @@ func (c *clients) start() {
 		c.w.sim.Go(s.name, s.turn)
 	}
 	for i := range 2 {
-		k := &committer{c: c, name: fmt.Sprintf("group/%d", i), group: fmt.Sprintf("g%d", i)}
+		k := &committer{c: c, name: fmt.Sprintf("group/%d", i), group: fmt.Sprintf("g%d", i), topic: topicPlain}
 		c.committers = append(c.committers, k)
 		c.w.sim.Go(k.name, k.turn)
 	}
 	if c.w.weather.transactions {
 		c.startTransactions()
+		c.w.begin(nil, topicReborn, 0, c.rebirths)
 	}
 	c.w.sim.After(time.Second, c.admin.name, c.admin.turn)
 }

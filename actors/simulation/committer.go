@@ -12,14 +12,15 @@ import (
 // committer is a consumer group whose only client commits rising offsets of a
 // partition, and now and then asks for the committed one.
 type committer struct {
-	c     *clients
-	name  string
-	group string
-	next  int64
-	known int64   // the last one that was acknowledged or seen
-	tried []int64 // those since whose outcome is not known
-	late  []int64 // those whose request may still be carried out
-	fine  int     // commits and reads that were answered well
+	c              *clients
+	name           string
+	group          string
+	topic          string
+	next           int64
+	known          int64   // the last one that was acknowledged or seen
+	tried          []int64 // those since whose outcome is not known
+	late           []int64 // those whose request may still be carried out
+	commits, reads int     // that were answered well
 }
 
 func (k *committer) turn() {
@@ -64,7 +65,7 @@ func (k *committer) commit(then func()) {
 	r := kmsg.NewPtrOffsetCommitRequest()
 	r.Version, r.Group, r.Generation = 8, k.group, -1
 	t := kmsg.NewOffsetCommitRequestTopic()
-	t.Topic = topicPlain
+	t.Topic = k.topic
 	p := kmsg.NewOffsetCommitRequestTopicPartition()
 	p.Offset = offset
 	t.Partitions = append(t.Partitions, p)
@@ -78,7 +79,7 @@ func (k *committer) commit(then func()) {
 		}
 		if code := resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode; code == 0 {
 			k.known, k.tried = offset, nil
-			k.fine++
+			k.commits++
 			k.c.ledger.commits++
 		}
 		then()
@@ -89,7 +90,7 @@ func (k *committer) read(then func()) {
 	r := kmsg.NewPtrOffsetFetchRequest()
 	r.Version, r.Group = 7, k.group
 	t := kmsg.NewOffsetFetchRequestTopic()
-	t.Topic, t.Partitions = topicPlain, []int32{0}
+	t.Topic, t.Partitions = k.topic, []int32{0}
 	r.Topics = append(r.Topics, t)
 	k.send(r, func(resp kmsg.Response, ok bool) {
 		if ok {
@@ -105,7 +106,7 @@ func (k *committer) read(then func()) {
 
 // seen checks an offset that was told as committed.
 func (k *committer) seen(offset int64) {
-	k.fine++
+	k.reads++
 	allowed := offset == k.known
 	for _, list := range [][]int64{k.tried, k.late} {
 		for _, t := range list {

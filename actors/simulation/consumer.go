@@ -22,8 +22,9 @@ type consumer struct {
 	mark   int64 // high watermark seen last
 	number int   // of the present fetch
 	asleep bool
-	calm   bool   // the present fetch has no timer
-	at     string // the node that was asked last
+	calm   bool        // the present fetch has no timer
+	told   *kerr.Error // last
+	at     string      // the node that was asked last
 }
 
 // fetched is the answer to a fetch.
@@ -85,7 +86,8 @@ func (k *consumer) fetch(n *node, number int, reply func(any)) {
 	if out.end < out.mark {
 		var err error
 		if out.records, err = readView(v, out.end, out.mark); err != nil {
-			k.c.w.failf("%s: %s/%d cannot be read at %d: %v", n.name, k.topic, k.index, out.end, err)
+			n.unreadable(place{k.topic, k.index}, out.end, err)
+			reply(&fetched{e: kerr.KafkaStorageError})
 			return
 		}
 		out.end = out.mark
@@ -99,6 +101,7 @@ func (k *consumer) fetch(n *node, number int, reply func(any)) {
 	k.asleep = true
 	k.c.w.counts["fetch waits"]++
 	life := n.life
+	n.watches++
 	watch := &commit.Watch{
 		Partitions: []uint64{h.ID}, Seen: []int64{out.mark},
 		Current: func(int) int64 {
@@ -111,8 +114,9 @@ func (k *consumer) fetch(n *node, number int, reply func(any)) {
 			if n.life != life {
 				return // the connection is gone with the node
 			}
+			n.watches--
 			n.after(0, "woken/"+k.name, func() {
-				k.asleep = false
+				k.asleep = k.asleep && number != k.number
 				k.fetch(n, number, reply)
 			})
 		},
@@ -121,7 +125,7 @@ func (k *consumer) fetch(n *node, number int, reply func(any)) {
 }
 
 func (k *consumer) take(f *fetched) {
-	if f.e != nil || f.epoch < k.epoch {
+	if k.told = f.e; f.e != nil || f.epoch < k.epoch {
 		return
 	}
 	p := place{k.topic, k.index}

@@ -3,30 +3,37 @@ package simulation
 import (
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
+	"time"
 
 	"chronik/cluster/metafsm"
 )
 
-// events are what can meet a node, and with it its replicas, their shards and the moves that it leads.
-var events = []string{"power cut", "power cut of all", "isolation", "slow disk", "clock set", "drain", "removal"}
+// events are what can meet a node, and with it its replicas, their shards and the moves that it leads:
+// all faults, and what the operator does to it.
+var events = []string{
+	"power cut", "power cut of all", "isolation", "election", "slow disk", "disk nearly full", "clock set", "stop", "drain", "removal", "loss of memory",
+}
 
 // lives are the states of each. An event that cannot meet one of them stands there with the reason.
 var lives = map[string]map[string]string{
 	"node down": {
-		"power cut": isDown, "power cut of all": isDown, "clock set": isDown, "removal": "it is removed as it dies",
+		"power cut": isDown, "power cut of all": isDown, "election": isDown, "stop": isDown, "drain": isDown, "removal": "it is removed as it dies", "loss of memory": isWhole,
 	},
-	"node new":                        {"drain": isUnknown, "removal": isUnknown},
-	"node starting":                   {},
+	"node new":                        {"election": "it has no replica", "stop": isStarting, "drain": isUnknown, "removal": isUnknown, "loss of memory": isWhole},
+	"node starting":                   {"stop": isStarting, "loss of memory": isWhole},
+	"node without its memory":         {"stop": isStarting, "drain": oneChange, "removal": oneChange, "loss of memory": isWhole},
+	"node stopping":                   {"stop": "a second signal changes nothing", "loss of memory": isWhole},
 	"node serving":                    {},
-	"node drained":                    {"drain": oneChange, "removal": oneChange},
+	"node drained":                    {"drain": oneChange, "removal": oneChange, "loss of memory": oneChange},
 	"replica opening":                 {},
 	"replica filling":                 {},
 	"replica following":               {},
 	"replica without a leader":        {},
 	"replica leading":                 {},
 	"shard led":                       {},
-	"shard without a leader":          {},
+	"shard without a leader":          {"loss of memory": isWhole},
 	"move copying, led at its source": {},
 	"move copying, led at its goal":   {},
 	"move sealed, led at its source":  {},
@@ -34,9 +41,11 @@ var lives = map[string]map[string]string{
 }
 
 const (
-	isDown    = "nothing of it runs"
-	isUnknown = "the cluster does not know it"
-	oneChange = "people change one node after the other"
+	isDown     = "nothing of it runs"
+	isStarting = "a start that is given up is the end of a process"
+	isWhole    = "of three copies one may be lost at a time, so that all are there before"
+	isUnknown  = "the cluster does not know it"
+	oneChange  = "people change one node after the other"
 )
 
 // Unmet compares what runs have met, see Report.Met, with all that can happen: missing has what no seed
@@ -67,53 +76,101 @@ func Unmet(met map[string]int) (missing, wrong []string) {
 // meets notes in which states an event finds a node, its replicas, their shards, and the moves of
 // partitions that it takes part in as a leader. Tests hold that against a table of what can meet.
 func (w *world) meets(event string, n *node) {
-	note := func(life, state string) { w.met[life+" "+state+": "+event]++ }
-	image := w.image()
-	note("node", n.state(image))
-	if !n.up {
-		return
+	w.happens(event, n, "")
+	for _, state := range w.states(n) {
+		w.met[state+": "+event]++
 	}
-	for _, g := range w.sortedGroups() {
-		for _, p := range g.replicas {
-			if p.n != n || p.gone {
-				continue
-			}
-			note("replica", p.state())
-			state := "led"
-			if w.leaderOf(g.id) == nil {
-				state = "without a leader"
-			}
-			note("shard", state)
+}
+
+func (w *world) states(n *node) []string {
+	image := w.image()
+	states := []string{"node " + n.state(image)}
+	if !n.up {
+		return states
+	}
+	for _, p := range n.running() {
+		shard := "shard led"
+		if w.leaderOf(p.g.id) == nil {
+			shard = "shard without a leader"
 		}
+		states = append(states, "replica "+p.state(), shard)
 	}
 	if image == nil {
-		return
+		return states
 	}
 	for _, m := range image.Moves() {
-		state := "copying"
+		state := "move copying"
 		if m.Phase == metafsm.MoveSealed {
-			state = "sealed"
+			state = "move sealed"
 		}
 		if w.leaderOf(m.From) == n {
-			note("move", state+", led at its source")
+			states = append(states, state+", led at its source")
 		}
 		if w.leaderOf(m.To) == n {
-			note("move", state+", led at its goal")
+			states = append(states, state+", led at its goal")
 		}
 	}
+	return states
+}
+
+// ambush is a cell of the table that a run waits for: by chance an event would hardly ever meet a
+// state that lasts a few milliseconds.
+type ambush struct{ state, event string }
+
+// drawAmbush returns a cell that can happen, and brings about the weather in which it does.
+func (x *weather) drawAmbush(draw *rand.Rand) (a ambush) {
+	for never := true; never; {
+		a = ambush{rare[draw.IntN(len(rare))], events[draw.IntN(len(events))]}
+		_, never = lives[a.state][a.event]
+	}
+	x.operate, x.stops, x.crash = true, x.stops || a.state == "node stopping", x.crash || a.state == "replica opening"
+	x.memory = a.state == "node without its memory" || a.event == "loss of memory"
+	return a
+}
+
+// rare are the states that are worth it.
+var rare = []string{
+	"node new", "node without its memory", "node stopping", "node drained", "replica opening", "replica filling", "replica without a leader",
+	"move copying, led at its source", "move copying, led at its goal", "move sealed, led at its source", "move sealed, led at its goal",
+}
+
+// prey returns a node that is in the state that the run waits for, nil if none is.
+func (w *world) prey() *node {
+	for _, n := range w.members() {
+		if slices.Contains(w.states(n), w.weather.ambush.state) {
+			return n
+		}
+	}
+	return nil
+}
+
+// lurk has the fault strike that the run waits for, once it can.
+func (w *world) lurk(f *fault) {
+	if w.calm || w.err != nil {
+		return
+	}
+	if n := w.prey(); n != nil {
+		f.strike(w, n)
+		return
+	}
+	w.sim.After(w.delay(8*time.Millisecond), "ambush", func() { w.lurk(f) })
 }
 
 func (n *node) state(image *metafsm.Image) string {
 	switch {
 	case !n.up:
 		return "down"
-	case n.place == nil:
+	case n.stopping:
+		return "stopping"
+	case n == n.w.operator.mending && !n.serves():
+		return "without its memory"
+	case n.ClusterID() == "":
 		return "new"
 	case !n.serves():
 		return "starting"
 	}
 	if image != nil {
-		if b := image.Broker(n.id); b != nil && b.Cordoned {
+		if b := image.Broker(n.ID()); b != nil && b.Cordoned {
 			return "drained"
 		}
 	}

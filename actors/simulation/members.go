@@ -2,9 +2,10 @@ package simulation
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
-	"chronik/cluster/metafsm"
+	"chronik/cluster/raft"
 )
 
 // members are a group's members as of some index of its log. What they hold is not
@@ -63,12 +64,29 @@ func (m members) voters() (n int) {
 }
 
 // foundedBy returns the members that a group begins with.
-func foundedBy(founders []metafsm.Member) (m members) {
-	for _, f := range founders {
-		m.list = append(m.list, member{id: f.ReplicaID, node: f.Name})
+func foundedBy(founders map[uint64]string) (m members) {
+	for _, id := range slices.Sorted(maps.Keys(founders)) {
+		m.list = append(m.list, member{id: id, node: founders[id]})
 	}
-	slices.SortFunc(m.list, func(a, b member) int { return cmp.Compare(a.id, b.id) })
 	return m
+}
+
+// told returns them as Raft tells them.
+func (m members) told() raft.Members {
+	out := raft.Members{
+		Voters: make(map[uint64]string), NonVoters: make(map[uint64]string), Removed: make(map[uint64]struct{}), ChangeID: m.changed,
+	}
+	for _, x := range m.list {
+		switch x.role {
+		case voter:
+			out.Voters[x.id] = x.node
+		case nonVoter:
+			out.NonVoters[x.id] = x.node
+		case removed:
+			out.Removed[x.id] = struct{}{}
+		}
+	}
+	return out
 }
 
 // after returns the members after a change that is applied at an index.
@@ -122,6 +140,7 @@ func (p *peer) changed(changes []*change) {
 	}
 	if at, known := p.members.find(p.id); known && p.members.list[at].role == removed {
 		p.leave()
+		p.n.onRemoved(p.g.id, p.id)
 		return
 	}
 	if p.leading() {

@@ -1,17 +1,25 @@
 package simulation
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
+	health "chronik/actors/health/admin"
+	"chronik/actors/node/changes"
 	"chronik/cluster/metafsm"
-	"chronik/cluster/placement"
 )
 
-// operator is who adds, drains and removes nodes and evens out what they carry, by the
-// plans that 'chronik cluster' follows.
+// operator is who adds, drains and removes nodes and evens out what they carry, by what
+// 'chronik cluster' asks of a node, and who puts in new disks and old copies.
 type operator struct {
 	w    *world
 	busy bool
+	// One thing is done after the other.
+	removing, mending *node
 }
 
 // operatorNodesMax bounds how many nodes a cluster grows to.
@@ -20,19 +28,54 @@ const operatorNodesMax = 7
 func (o *operator) begin(w *world) {
 	o.w, o.busy = w, true
 	w.begin(nil, "operator", w.delay(500*time.Millisecond), func() {
+		o.prepare(w.weather.ambush)
 		for !w.calm {
 			o.act()
 			w.sleep(w.delay(500 * time.Millisecond))
 		}
-		o.rebalance()
+		if w.weather.operate {
+			o.carryOut(health.Change{Action: health.ActionRebalance}, nil)
+		}
 		o.busy = false
 	})
+}
+
+// prepare brings about the state that the run waits for, and lies in wait if the event is the
+// operator's.
+func (o *operator) prepare(a ambush) {
+	w := o.w
+	if a.state == "node drained" || a.state == "node new" || a.state == "replica filling" || a.event == "drain" || a.event == "removal" {
+		o.add()
+	}
+	act := map[string]func(*node){"drain": o.drain, "removal": o.remove, "loss of memory": o.mend}[a.event]
+	for !w.calm && a.state != "" {
+		switch life, _, _ := strings.Cut(a.state, " "); {
+		case life == "move":
+			o.move()
+		case a.state == "node drained":
+			o.drain(w.victim())
+		case a.state == "node without its memory":
+			o.mend(w.victim())
+		}
+		if act == nil {
+			return
+		}
+		for range 150 {
+			if n := w.prey(); n != nil {
+				act(n)
+				return
+			}
+			w.sleep(2 * time.Millisecond)
+		}
+	}
 }
 
 func (o *operator) act() {
 	w := o.w
 	all, n := w.members(), w.victim()
-	switch dice := w.rng.IntN(6); {
+	switch dice := w.rng.IntN(7); {
+	case w.weather.memory && (dice == 6 || !w.weather.operate):
+		o.mend(n)
 	case dice == 0 && len(w.nodes) < operatorNodesMax:
 		o.add()
 	case dice == 1 && len(all) > 3:
@@ -40,126 +83,132 @@ func (o *operator) act() {
 	case dice == 2 && len(all) > 3:
 		o.remove(n)
 	case dice == 3:
-		o.rebalance()
+		w.happens("rebalance", nil, "")
+		_, _ = o.ask(health.Change{Action: health.ActionRebalance}, nil) // one step of it
 	case dice > 3:
 		o.move()
 	}
 }
 
 // add has a new node start, which joins by itself.
-func (o *operator) add() {
-	n := newNode(o.w, len(o.w.nodes), o.w.rng.Uint64())
-	n.member = true
-	o.w.nodes = append(o.w.nodes, n)
+func (w *world) add() {
+	n := newNode(w, len(w.nodes), w.rng.Uint64())
+	w.nodes = append(w.nodes, n)
+	w.happens("node added", n, "")
 	n.boot()
+}
+
+func (o *operator) add() {
+	o.w.add()
 	o.w.sleep(o.w.delay(time.Second))
 }
 
-// present returns the metadata as their leader has them, and that node: another one may
-// have yet to hear of what a plan goes by.
-func (o *operator) present() (*metafsm.Image, *node) {
-	for {
-		if n := o.w.leaderOf(metaShard); n != nil && n.serves() && n.peer(metaShard).readIndex() == nil {
-			return n.Image.Load(), n
-		}
-		o.w.sleep(50 * time.Millisecond)
+// at has a node that is ready, but not a certain one, do something, and waits for it or for the
+// node's end.
+func (o *operator) at(but *node, do func(ctx context.Context, n *node)) {
+	w := o.w
+	n := w.clients.admin.node()
+	if n == nil || n == but {
+		return
+	}
+	life, done := n.life, false
+	w.begin(n, "request", 0, func() {
+		ctx, cancel := n.Work.Within(context.Background(), changes.Timeout)
+		defer cancel()
+		do(ctx, n)
+		done = true
+	})
+	if !w.await(context.Background(), 2*changes.Timeout, func() bool { return done || n.life != life }) {
+		w.failf("%s does not answer an operator", n.name)
 	}
 }
 
-// evacuate takes a node out of its shards; false if that is refused.
-func (o *operator) evacuate(id int32, metadata, replace bool) bool {
+// ask has a node take the next steps of a change, and tells if it is done or was refused.
+func (o *operator) ask(c health.Change, but *node) (done bool, refusal error) {
+	o.at(but, func(ctx context.Context, n *node) {
+		p, err := n.Change(ctx, c)
+		if _, refused := errors.AsType[*health.Refusal](err); refused {
+			refusal = err
+		}
+		done, o.w.waiting = err == nil && p.Done, fmt.Sprintf("%s: %v %v", c.Action, p, err)
+	})
+	return done, refusal
+}
+
+// carryOut asks until a change is done; false if it is refused.
+func (o *operator) carryOut(c health.Change, but *node) bool {
 	for {
-		image, at := o.present()
-		e := placement.Evacuate(image, id, metadata, replace, params)
-		if e.Refused != "" {
-			return false
+		if done, refusal := o.ask(c, but); done || refusal != nil {
+			return done
 		}
-		if e.Done() {
-			return true
-		}
-		o.propose(at, e.Commands...)
+		o.w.sleep(200 * time.Millisecond)
 	}
 }
 
-// propose has a node propose commands, up to the first that fails.
-func (o *operator) propose(at *node, commands ...metafsm.Command) {
-	for _, cmd := range commands {
-		if _, err := at.change(cmd); err != nil {
-			break
-		}
+// registered returns the id of a node that runs as a member of the cluster, as people type it.
+func registered(n *node) (id string, ok bool) {
+	if !n.up || n.ID() == 0 {
+		return "", false
 	}
-	o.w.sleep(100 * time.Millisecond)
+	return strconv.Itoa(int(n.ID())), true
 }
 
 // drain takes from a node what it carries, and gives it back to it to use.
 func (o *operator) drain(n *node) {
-	if n.id == 0 {
+	id, ok := registered(n)
+	if !ok {
 		return
 	}
-	_, at := o.present()
 	o.w.meets("drain", n)
-	o.propose(at, &metafsm.CordonBroker{ID: n.id, Cordoned: true})
-	if o.evacuate(n.id, false, true) {
-		o.w.counts["node drained"]++
-	}
-	for {
-		image, at := o.present()
-		if b := image.Broker(n.id); b == nil || !b.Cordoned {
-			return
+	if o.carryOut(health.Change{Action: health.ActionDrain, Node: id}, nil) {
+		o.w.happens("node drained", n, "")
+		if o.w.weather.crash && n.up && o.w.rng.IntN(2) == 0 {
+			o.w.powerCut(n) // before it has saved that
 		}
-		o.propose(at, &metafsm.CordonBroker{ID: n.id})
+	}
+	for !o.carryOut(health.Change{Action: health.ActionUndrain, Node: id}, nil) {
+		o.w.sleep(200 * time.Millisecond)
 	}
 }
 
-// remove has a node die for good and takes it out of the cluster.
+// remove takes a node out of the cluster that has died for good, or one that runs.
 func (o *operator) remove(n *node) {
-	if n.id == 0 || !n.up {
+	id, ok := registered(n)
+	if !ok {
 		return
 	}
 	o.w.meets("removal", n)
-	n.crash()
-	n.member = false
-	for {
-		image, at := o.present()
-		b := image.Broker(n.id)
-		switch {
-		case b == nil:
-			o.w.counts["node removed"]++
-			return
-		case !b.Fenced || !o.evacuate(n.id, true, false):
-			o.w.sleep(200 * time.Millisecond)
-		default:
-			o.propose(at, &metafsm.RemoveBroker{ID: n.id})
-		}
+	o.removing = n
+	force := o.w.rng.IntN(2) == 0
+	if !force {
+		n.crash()
+		n.member = false
 	}
+	for !o.carryOut(health.Change{Action: health.ActionRemove, Node: id, Force: force}, n) {
+		o.w.sleep(200 * time.Millisecond) // it has yet to count as away
+	}
+	o.w.happens("node removed", n, "")
+	n.boot() // if it was down meanwhile, it has to find out
+	o.w.await(context.Background(), time.Hour, func() bool { return !n.member && !n.up })
+	o.removing = nil
 }
 
-// move has a partition begin to move to another shard.
+// move has a partition begin to move to another shard, as a reassignment does.
 func (o *operator) move() {
-	image, at := o.present()
-	topics := image.SortedTopics()
-	t := topics[o.w.rng.IntN(len(topics))]
-	p := &t.Partitions[o.w.rng.IntN(len(t.Partitions))]
-	var to []uint64
-	for _, s := range image.Shards() {
-		if s.Kind == image.Shard(p.Shard).Kind && s.ID != p.Shard {
-			to = append(to, s.ID)
+	o.at(nil, func(ctx context.Context, n *node) {
+		image := n.Image.Load()
+		topics := image.SortedTopics()
+		t := topics[o.w.rng.IntN(len(topics))]
+		p := &t.Partitions[o.w.rng.IntN(len(t.Partitions))]
+		var to []uint64
+		for _, s := range image.Shards() {
+			if s.Kind == image.Shard(p.Shard).Kind && s.ID != p.Shard {
+				to = append(to, s.ID)
+			}
 		}
-	}
-	if len(to) > 0 {
-		o.w.counts["partition moves"]++
-		o.propose(at, &metafsm.BeginMove{Partition: p.ID, To: to[o.w.rng.IntN(len(to))], EpochBase: p.EpochBase})
-	}
-}
-
-// rebalance evens out preferred leaders and replicas.
-func (o *operator) rebalance() {
-	image, at := o.present()
-	for _, p := range placement.EvenLeaders(image) {
-		o.propose(at, &p.Command)
-	}
-	if plan := placement.EvenReplicas(image); len(plan) > 0 {
-		o.w.counts["replica replaced"]++
-		o.propose(at, plan[0].Commands...)
-	}
+		if len(to) > 0 {
+			o.w.happens("partition moves", nil, fmt.Sprintf("%s/%d", t.Name, p.Index))
+			_, _ = n.Propose(ctx, &metafsm.BeginMove{Partition: p.ID, To: to[o.w.rng.IntN(len(to))], EpochBase: p.EpochBase}) // or not
+		}
+	})
 }

@@ -19,13 +19,14 @@ type stream struct {
 	index  int32
 	id     int64 // producer id, -1 without idempotence
 	seq    int32
-	queue  []*item // not acknowledged, in order
-	open   int     // unanswered requests of this round
-	loose  bool    // a request may be carried out at any later time
-	known  bool    // something was acknowledged
-	ended  bool    // its topic is gone
-	idle   bool    // it has come to rest
-	rounds int     // to go on for, after the time of faults
+	queue  []*item     // not acknowledged, in order
+	open   int         // unanswered requests of this round
+	loose  bool        // a request may be carried out at any later time
+	known  bool        // something was acknowledged
+	ended  bool        // its topic is gone
+	idle   bool        // it has come to rest
+	told   *kerr.Error // last
+	rounds int         // to go on for, after the time of faults
 }
 
 // item is one batch and what is known of it.
@@ -145,7 +146,7 @@ func (s *stream) answered(it *item, a any, ok bool) {
 		s.known = true
 		s.c.ledger.acked(it)
 	} else {
-		it.answer = o.e
+		it.answer, s.told = o.e, o.e
 		s.c.w.counts["answer "+o.e.Message]++
 	}
 	if s.open == 0 {

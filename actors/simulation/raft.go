@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 type group struct {
 	w        *world
 	id       uint64
+	suffix   string  // of the names of its events
 	initial  members // what it was started with
 	replicas []*peer // by replica id, also those that are gone
 	term     uint64  // the last one that was given to a candidate
@@ -36,6 +36,7 @@ type logEntry struct {
 // stored is what Raft has on a node's disk of one replica. It survives crashes,
 // except the entries above synced.
 type stored struct {
+	begun, removed bool    // Raft has started it; has removed it, after which it never starts again
 	term           uint64  // voted or heard of; on the disk at once
 	base, baseTerm uint64  // entries up to base are gone
 	members        members // as of base
@@ -67,9 +68,11 @@ type peer struct {
 	n    *node
 	id   uint64
 	disk *stored
+	name string // of its node, which may have become another one
 
 	running   bool // started and opened
-	gone      bool // taken off the node
+	gone      bool // stopped, or its process has ended
+	damaged   bool // it was shown to have lost entries, and says nothing more
 	sm        raft.StateMachine
 	members   members // as of applied
 	leader    uint64  // replica id, as this one sees it
@@ -102,7 +105,7 @@ type proposal struct {
 
 func (p *peer) leading() bool { return p.running && p.leader == p.id }
 
-func (p *peer) event(what string) string { return fmt.Sprintf("%s/%d", what, p.g.id) }
+func (p *peer) event(what string) string { return what + p.g.suffix }
 
 func (p *peer) info() raft.LeaderInfo {
 	return raft.LeaderInfo{ShardID: p.g.id, ReplicaID: p.id, Term: p.disk.term, LeaderID: p.leader}
@@ -145,7 +148,7 @@ func (p *peer) propose(q *proposal) {
 }
 
 func (p *peer) take() {
-	if len(p.inbox) == 0 {
+	if len(p.inbox) == 0 || !p.running {
 		return
 	}
 	q := p.inbox[0]
@@ -175,8 +178,13 @@ func (p *peer) sync() {
 	}
 	p.syncing = true
 	upTo, cuts := p.disk.last(), p.cuts
-	p.n.after(p.n.diskDelay(), p.event("fsync"), func() {
+	took := p.n.diskDelay()
+	p.n.after(took, p.event("fsync"), func() {
 		p.syncing = false
+		p.n.syncs, p.n.syncTime = p.n.syncs+1, p.n.syncTime+took
+		if p.gone {
+			return
+		}
 		if cuts == p.cuts {
 			p.disk.synced = upTo
 			p.durable()
@@ -208,6 +216,7 @@ type appendEntries struct {
 	prev, prevTerm uint64
 	entries        []logEntry
 	commit         uint64
+	held           uint64 // up to here the receiver has said to hold what is committed
 }
 
 // messageEntries bounds the entries of a message: several are on the way at a
@@ -227,11 +236,11 @@ func (p *peer) replicate(f *follower) {
 		p.stream(f, to)
 		return
 	}
-	m := &appendEntries{from: p, term: p.disk.term, prev: f.next - 1, prevTerm: p.disk.termAt(f.next - 1), commit: p.commit}
+	m := &appendEntries{from: p, term: p.disk.term, prev: f.next - 1, prevTerm: p.disk.termAt(f.next - 1), commit: p.commit, held: min(f.match, p.commit)}
 	from := f.next - 1 - p.disk.base
 	m.entries = slices.Clone(p.disk.entries[from:min(from+messageEntries, uint64(len(p.disk.entries)))])
 	p.begin(f, 40*time.Millisecond)
-	p.g.w.send(p.n, to.n, to.event("append"), func() { to.receive(m) })
+	p.send(to, "append", func() { to.receive(m) })
 }
 
 // begin marks a message to f as on its way; without an answer it is sent again.
@@ -256,6 +265,12 @@ func (p *peer) receive(m *appendEntries) {
 		p.tell(m.from, func(l *peer) { l.observe(p.disk.term, 0) })
 		return
 	}
+	if m.held > p.disk.last() {
+		p.running, p.damaged = false, true
+		p.n.onForgotten(p.g.id)
+		return
+	}
+	p.promised(m.from, raft.Promise{Term: m.term, Commit: m.held})
 	p.observe(m.term, m.from.id)
 	if m.prev < p.disk.base { // the part below is in a checkpoint, hence committed
 		n := min(p.disk.base-m.prev, uint64(len(m.entries)))
@@ -293,13 +308,40 @@ func (p *peer) receive(m *appendEntries) {
 	p.apply()
 }
 
-// tell sends an answer to a peer.
-func (p *peer) tell(to *peer, call func(*peer)) {
-	p.g.w.send(p.n, to.n, to.event("answer"), func() {
-		if to.running {
-			call(to)
+// knows tells if the node of a replica that runs lets it speak with another one.
+func (p *peer) knows(q *peer) bool { return p.n.knows(q.name) }
+
+// speaks tells if two replicas get each other's messages now.
+func (p *peer) speaks(q *peer) bool {
+	return p.running && q.running && (p == q || p.g.w.connected(p.n, q.n) && p.knows(q) && q.knows(p))
+}
+
+// send carries a message to another replica.
+func (p *peer) send(to *peer, what string, call func()) {
+	if !p.running || !p.knows(to) {
+		return
+	}
+	p.g.w.send(p.n, to.n, to.event(what), func() {
+		if to.running && to.knows(p) {
+			call()
 		}
 	})
+}
+
+// tell sends an answer to a peer.
+func (p *peer) tell(to *peer, call func(*peer)) { p.send(to, "answer", func() { call(to) }) }
+
+// promised notes what another replica has told to be durable there.
+func (p *peer) promised(by *peer, promise raft.Promise) {
+	promise.Node, promise.ShardID, promise.ReplicaID = by.name, p.g.id, by.id
+	all := p.n.promises
+	for i := range all {
+		if all[i].ShardID == promise.ShardID && all[i].ReplicaID == promise.ReplicaID {
+			all[i] = promise.And(all[i])
+			return
+		}
+	}
+	p.n.promises = append(p.n.promises, promise)
 }
 
 // acknowledge tells the leader up to where its log is durable here.
@@ -313,6 +355,7 @@ func (p *peer) acknowledge() {
 }
 
 func (p *peer) acked(by *peer, term, match, commit uint64) {
+	p.promised(by, raft.Promise{Term: term, Match: match})
 	f := p.follower(by)
 	if f == nil || term != p.disk.term {
 		return
@@ -357,7 +400,7 @@ func (p *peer) advance() {
 		}
 	}
 	slices.Sort(matches)
-	index := matches[(len(matches)-1)/2]
+	index := min(matches[(len(matches)-1)/2], p.disk.synced) // a leader hears answers only once it has synced
 	if planted.Is(planted.WatermarkAhead) {
 		index = p.disk.synced
 	}
@@ -378,7 +421,7 @@ func (p *peer) apply() {
 	p.applying = true
 	p.n.after(p.g.w.delay(time.Millisecond), p.event("apply"), func() {
 		p.applying = false
-		if !p.staging {
+		if !p.staging && p.running {
 			p.applyUpTo(min(p.commit, p.disk.synced, p.applied+1+p.g.w.rng.Uint64N(16)))
 		}
 		p.apply()
@@ -402,7 +445,14 @@ func (p *peer) applyUpTo(index uint64) {
 	p.applied = max(p.applied, index)
 	if len(entries) > 0 {
 		p.g.w.counts["entry applied"] += len(entries)
-		p.sm.Apply(entries)
+		if n := p.n; n.w.weather.tight {
+			n.writing(func() { n.w.guarded(n, func() { p.sm.Apply(entries) }) })
+		} else {
+			p.sm.Apply(entries)
+		}
+	}
+	if p.gone {
+		return // the power has failed in the middle of it
 	}
 	p.changed(changes)
 }
@@ -441,6 +491,7 @@ func (p *peer) compact(index uint64) {
 // start opens the state machine and begins to take part.
 func (p *peer) start(sm raft.StateMachine, campaign bool) {
 	w := p.g.w
+	p.sm = sm
 	p.n.after(w.delay(20*time.Millisecond), p.event("apply"), func() {
 		if p.gone {
 			return
@@ -449,7 +500,7 @@ func (p *peer) start(sm raft.StateMachine, campaign bool) {
 		if err != nil {
 			panic(err)
 		}
-		p.sm, p.applied, p.running = sm, applied, true
+		p.applied, p.running = applied, true
 		p.commit, p.lastCmd = max(applied, p.disk.base), applied
 		p.members = p.disk.membersAt(max(applied, p.disk.base))
 		p.verified = p.commit
@@ -467,45 +518,24 @@ func (p *peer) start(sm raft.StateMachine, campaign bool) {
 	})
 }
 
-// reset forgets what a crash forgets: all but the disk, and of that what was not
-// synced, or a part of it.
-func (p *peer) reset() {
+// crash ends a replica with its process. Of its log what was not synced is gone, or a part of it.
+func (p *peer) crash() {
 	unsynced := p.disk.last() - p.disk.synced
 	if unsynced > 0 {
 		p.disk.cut(p.disk.synced + p.g.w.rng.Uint64N(unsynced+1))
 		p.disk.synced = p.disk.last()
 	}
-	*p = peer{g: p.g, n: p.n, id: p.id, disk: p.disk, cuts: p.cuts + 1}
+	p.running, p.gone = false, true
 }
 
-// nodeLog is a node's write-ahead log as its replicas see it.
-type nodeLog struct{ n *node }
-
-// SetCheckpoint implements replica.Log.
-func (l nodeLog) SetCheckpoint(shardID, replicaID, index uint64) {
-	l.n.stored(shardID, replicaID).checkpoint = index
-}
-
-// Snapshot implements replica.Log.
-func (l nodeLog) Snapshot(shardID, replicaID uint64) wal.SnapshotRecord {
-	return l.n.stored(shardID, replicaID).snap
-}
-
-// LastIndex implements replica.Log.
-func (l nodeLog) LastIndex(shardID, replicaID uint64) uint64 {
-	return l.n.stored(shardID, replicaID).synced
-}
-
-// ReadCommands implements replica.Log.
-func (l nodeLog) ReadCommands(shardID, replicaID, low, high uint64, fn func(uint64, []byte) error) error {
-	d := l.n.stored(shardID, replicaID)
-	for i := low; i < high; i++ {
-		if i <= d.base || i > d.synced {
-			return fmt.Errorf("entry %d of shard %d: %w", i, shardID, io.ErrUnexpectedEOF)
-		}
-		if err := fn(i, d.entries[i-d.base-1].cmd); err != nil {
-			return err
-		}
+// stop ends a replica in order.
+func (p *peer) stop() {
+	if p.running {
+		p.leave()
 	}
-	return nil
+	p.crash()
+	delete(p.n.shards, p.g.id)
+	if err := p.sm.Close(); err != nil && !p.n.cut {
+		panic(err)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"chronik/cluster/raft"
 	"chronik/wal"
 )
 
@@ -21,7 +22,7 @@ func (g *group) replica(id uint64) *peer {
 func (g *group) reached(p *peer) []*peer {
 	var out []*peer
 	for _, q := range g.replicas {
-		if p.members.votes(q.id) && q.running && (q == p || g.w.connected(p.n, q.n)) {
+		if p.members.votes(q.id) && p.speaks(q) {
 			out = append(out, q)
 		}
 	}
@@ -60,6 +61,7 @@ func (g *group) elect(p *peer) bool {
 	for _, q := range voters {
 		if q != p {
 			q.observe(term, 0)
+			p.promised(q, raft.Promise{Term: term})
 		}
 	}
 	if p.leading() {
@@ -158,7 +160,7 @@ func (p *peer) stream(f *follower, to *peer) {
 			return // asked for again
 		}
 		m.image = out.Bytes()
-		w.send(p.n, to.n, to.event("snapshot"), func() { to.receiveSnapshot(m) })
+		p.send(to, "snapshot", func() { to.receiveSnapshot(m) })
 	})
 }
 
@@ -167,6 +169,10 @@ func (p *peer) receiveSnapshot(m *snapshotMessage) {
 		return
 	}
 	p.observe(m.term, m.from.id)
+	if m.index > p.commit && m.index <= p.disk.last() && p.disk.termAt(m.index) == m.indexTerm {
+		p.commit = m.index // the log has come that far meanwhile, and what lies behind stays
+		p.apply()
+	}
 	if m.index <= p.commit {
 		p.verified = max(p.verified, p.commit)
 		p.acknowledge()
@@ -197,7 +203,11 @@ func (p *peer) install() {
 			return
 		}
 		p.g.w.counts["snapshot installed"]++
-		if err := p.sm.RecoverFromSnapshot(bytes.NewReader(p.disk.image), nil); err != nil {
+		var err error
+		if p.n.powerMayFail(func() { err = p.sm.RecoverFromSnapshot(bytes.NewReader(p.disk.image), nil) }); p.gone {
+			return
+		}
+		if err != nil {
 			panic(err)
 		}
 		snap := p.disk.snap

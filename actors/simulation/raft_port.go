@@ -1,10 +1,15 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
 	"time"
 
-	"chronik/actors/core"
+	"chronik/actors/node/core"
 	"chronik/actors/shards/commit"
 	"chronik/cluster/raft"
 )
@@ -12,32 +17,166 @@ import (
 // raftPort is Raft as a node has it. Its methods that take a context are called by tasks.
 type raftPort struct{ n *node }
 
+// owner is whom Raft works for, see [raft.Options].
+type owner struct {
+	nodeName    string
+	knows       func(peer string) bool // or nothing is exchanged with it
+	onLeader    func(raft.LeaderInfo)
+	onRemoved   func(shard, replica uint64)
+	onForgotten func(shard uint64)
+}
+
+// openRaft begins Raft in a process whose log is open.
+func (n *node) openRaft(o owner, promises []raft.Promise) raftPort {
+	n.engine = engine{owner: o, shards: make(map[uint64]*peer), promises: slices.Clone(promises)}
+	return raftPort{n}
+}
+
+// engine is what Raft keeps in a process.
+type engine struct {
+	owner
+	shards   map[uint64]*peer // started and not stopped
+	promises []raft.Promise
+	news     []raft.LeaderInfo // that it has yet to tell
+	syncs    uint64
+	syncTime time.Duration
+}
+
+// peer returns the node's replica of a shard, nil if none is started.
+func (n *node) peer(shard uint64) *peer { return n.shards[shard] }
+
+// running returns all of them, in order.
+func (n *node) running() (out []*peer) {
+	for _, id := range slices.Sorted(maps.Keys(n.shards)) {
+		out = append(out, n.shards[id])
+	}
+	return out
+}
+
+func (n *node) closeRaft() {
+	for _, p := range n.running() {
+		p.stop()
+	}
+	n.linking = false
+}
+
+// leaderChanged is what Raft tells of a shard's leader, beside itself and in order.
+func (n *node) leaderChanged(i raft.LeaderInfo) {
+	n.news = append(n.news, i)
+	n.after(0, "listener", func() {
+		next := n.news[0]
+		n.news = n.news[1:]
+		n.onLeader(next)
+	})
+}
+
+// errReplicaRemoved is Raft's answer for a replica whose data it has removed.
+var errReplicaRemoved = errors.New("node removed")
+
 // StartShard implements core.Raft.
 func (r raftPort) StartShard(cfg raft.ShardConfig, newSM func() raft.StateMachine) error {
-	g := r.n.w.groups[cfg.ShardID]
-	switch image := r.n.Image.Load(); {
-	case g != nil: // others have started it
-	case cfg.ShardID == metaShard:
-		g = r.n.w.group(metaShard, foundedBy(r.n.Founding().Members))
-	default:
-		g = r.n.w.group(cfg.ShardID, foundedBy(core.InitialMembers(image, image.Shard(cfg.ShardID))))
+	n := r.n
+	disk := n.stored(cfg.ShardID, cfg.ReplicaID)
+	switch {
+	case n.peer(cfg.ShardID) != nil:
+		return raft.ErrRunning
+	case disk.removed:
+		return fmt.Errorf("start shard %d replica %d: %w", cfg.ShardID, cfg.ReplicaID, errReplicaRemoved)
 	}
-	g.at(r.n, cfg.ReplicaID).start(newSM(), cfg.Campaign)
+	g := n.w.groups[cfg.ShardID]
+	if g == nil {
+		founders := cfg.Members
+		if cfg.Join { // before any founder has started: the real log would bring them
+			image := n.Image.Load()
+			founders = make(map[uint64]string)
+			for _, m := range core.InitialMembers(image, image.Shard(cfg.ShardID)) {
+				founders[m.ReplicaID] = m.Name
+			}
+		}
+		g = &group{w: n.w, id: cfg.ShardID, suffix: fmt.Sprint("/", cfg.ShardID), initial: foundedBy(founders)}
+		n.w.groups[g.id] = g
+	}
+	if before := g.replica(cfg.ReplicaID); !disk.begun && before != nil && before.disk.term > 0 && !n.restored {
+		n.w.failf("%s: replica %d of shard %d has voted before, and begins anew with an empty log", n.name, cfg.ReplicaID, g.id)
+	}
+	if !disk.begun {
+		disk.begun, disk.members = true, g.initial
+		if !cfg.Join { // a log begins with an entry for each founder
+			disk.entries, disk.synced = make([]logEntry, len(cfg.Members)), uint64(len(cfg.Members))
+		}
+	}
+	p := &peer{g: g, n: n, name: n.nodeName, id: cfg.ReplicaID, disk: disk}
+	at, found := slices.BinarySearchFunc(g.replicas, p.id, func(p *peer, id uint64) int { return cmp.Compare(p.id, id) })
+	if !found {
+		g.replicas = slices.Insert(g.replicas, at, p)
+	}
+	g.replicas[at], n.shards[g.id] = p, p
+	p.start(newSM(), cfg.Campaign)
 	return nil
 }
 
+// StopShard implements core.Raft.
+func (r raftPort) StopShard(shardID, replicaID uint64) error {
+	p := r.n.peer(shardID)
+	if p == nil || p.id != replicaID {
+		return raft.ErrNoShard
+	}
+	p.stop()
+	return nil
+}
+
+// RemoveData implements core.Raft.
+func (r raftPort) RemoveData(_ context.Context, shardID, replicaID uint64) error {
+	if p := r.n.peer(shardID); p != nil && p.id == replicaID {
+		return raft.ErrRunning
+	}
+	r.n.w.counts["replica removed"]++
+	*r.n.stored(shardID, replicaID) = stored{removed: true}
+	return nil
+}
+
+// Stored implements core.Raft.
+func (r raftPort) Stored() ([]raft.Stored, error) { return r.n.journal.begun(), nil }
+
 // Leader implements core.Raft.
 func (r raftPort) Leader(shardID, replicaID uint64) raft.LeaderInfo {
-	if g := r.n.w.groups[shardID]; g != nil {
-		if p := g.replica(replicaID); p != nil {
-			return p.info()
-		}
+	if p := r.n.peer(shardID); p != nil && p.id == replicaID {
+		return p.info()
 	}
 	return raft.LeaderInfo{ShardID: shardID, ReplicaID: replicaID}
 }
 
+// Voters implements core.Raft.
+func (r raftPort) Voters(shardID uint64) map[uint64]string {
+	if p := r.n.peer(shardID); p != nil && p.running {
+		return p.members.told().Voters
+	}
+	return nil
+}
+
+// LacksRoom implements core.Raft: without the voters whose disks are full the others are no majority.
+func (r raftPort) LacksRoom(shardID uint64) bool {
+	p, full := r.n.peer(shardID), 0
+	if p == nil || !p.leading() {
+		return false
+	}
+	for _, q := range p.g.reached(p) {
+		if q.n.full {
+			full++
+		}
+	}
+	return full > 0 && p.members.voters()-full <= p.members.voters()/2
+}
+
+// Snapshots implements core.Raft: here they take no time that is worth telling.
+func (raftPort) Snapshots() []raft.SnapshotProgress { return nil }
+
+// Promises implements core.Raft.
+func (r raftPort) Promises() []raft.Promise { return slices.Clone(r.n.promises) }
+
 // NewProposer implements core.Raft.
 func (r raftPort) NewProposer(shardID uint64, onLost func(uint64)) commit.Proposer {
+	r.n.proposers++
 	return &proposer{n: r.n, shard: shardID, onLost: onLost}
 }
 
@@ -68,7 +207,7 @@ func (x *proposer) Propose(token uint64, cmd []byte) error {
 	default: // forwarded
 		q.onLost = nil
 		to := p.g.replica(p.leader)
-		w.send(p.n, to.n, to.event("forwarded"), func() {
+		p.send(to, "forwarded", func() {
 			if to.leading() {
 				to.propose(q)
 			}
@@ -78,7 +217,12 @@ func (x *proposer) Propose(token uint64, cmd []byte) error {
 }
 
 // Close implements commit.Proposer.
-func (x *proposer) Close() { x.closed = true }
+func (x *proposer) Close() {
+	if !x.closed {
+		x.n.proposers--
+	}
+	x.closed = true
+}
 
 // changeTimeout is how long a change of members may take, or a question about them.
 const changeTimeout = 2 * time.Second
@@ -93,20 +237,7 @@ func (r raftPort) Membership(ctx context.Context, shardID uint64) (raft.Members,
 	if !w.await(ctx, changeTimeout, func() bool { return p.readIndex() == nil }) {
 		return raft.Members{}, raft.ErrNotReady
 	}
-	out := raft.Members{
-		Voters: make(map[uint64]string), NonVoters: make(map[uint64]string), Removed: make(map[uint64]struct{}), ChangeID: p.members.changed,
-	}
-	for _, m := range p.members.list {
-		switch m.role {
-		case voter:
-			out.Voters[m.id] = m.node
-		case nonVoter:
-			out.NonVoters[m.id] = m.node
-		case removed:
-			out.Removed[m.id] = struct{}{}
-		}
-	}
-	return out, nil
+	return p.members.told(), nil
 }
 
 // Progress implements membership.Raft.
@@ -119,7 +250,7 @@ func (r raftPort) Progress(shardID uint64) []raft.Progress {
 	for _, f := range p.followers {
 		if to := p.g.replica(f.id); to != nil && f.match > 0 {
 			out = append(out, raft.Progress{
-				ReplicaID: f.id, Match: f.match, Active: to.running && r.n.w.connected(r.n, to.n), Contact: r.n.w.sim.Now(),
+				ReplicaID: f.id, Match: f.match, Active: p.speaks(to), Contact: r.n.w.sim.Now(),
 			})
 		}
 	}
@@ -164,6 +295,8 @@ func (r raftPort) change(ctx context.Context, shardID uint64, m member) error {
 		return nil
 	case !known && m.role == removed:
 		return nil
+	case !known && m.role == nonVoter && slices.ContainsFunc(p.members.list, func(x member) bool { return x.node == m.node && x.role != removed }):
+		return raft.ErrRefused // a node has one replica of a shard
 	case !known && m.role == voter, m.role == removed && p.members.votes(m.id) && p.members.voters() == 1:
 		return raft.ErrRefused
 	}
@@ -196,7 +329,7 @@ func (r raftPort) TransferLeadership(ctx context.Context, shardID, replicaID uin
 	}
 	ok := w.await(ctx, changeTimeout, func() bool {
 		to := p.g.replica(replicaID)
-		if p.leader != replicaID && p.leader != 0 && to != nil && w.connected(r.n, to.n) {
+		if p.leader != replicaID && p.leader != 0 && to != nil && p.speaks(to) {
 			p.g.elect(to)
 		}
 		return p.leader == replicaID
@@ -215,7 +348,7 @@ func (r raftPort) ReadIndex(ctx context.Context, shardID uint64) error {
 	}
 	w.sleep(w.delay(w.weather.netDelay))
 	l := w.leaderOf(shardID)
-	if l == nil || l != r.n && !w.connected(r.n, l) || l.peer(shardID).readIndex() != nil {
+	if l == nil || !p.speaks(l.peer(shardID)) || l.peer(shardID).readIndex() != nil {
 		return raft.ErrNotReady
 	}
 	index := l.peer(shardID).commit
@@ -227,7 +360,7 @@ func (r raftPort) ReadIndex(ctx context.Context, shardID uint64) error {
 
 // Compact lets the log of the replica here go up to an index.
 func (r raftPort) Compact(_ context.Context, shardID, index uint64, _ bool) error {
-	if p := r.n.peer(shardID); p != nil {
+	if p := r.n.peer(shardID); p != nil && p.running {
 		p.compact(index)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -78,12 +79,12 @@ func Run(seed uint64, opts Options) (Report, error) {
 	w.counts["message delayed"], w.counts["actor killed"] = in.Delayed, in.Killed
 	for _, what := range []string{
 		"power cut", "power cut of all", "node drained", "node removed", "isolation", "transfer", "slow disk", "message lost", "proposal dropped", "report lost",
-		"not ready", "disk full", "write refused", "message delayed", "actor killed",
+		"stop", "new disk", "log lost", "checkpoints lost", "old copy", "bit flipped", "file lost", "other address", "disk nearly full", "clock set", "not ready", "disk full", "write refused", "message delayed", "actor killed",
 	} {
 		r.Faults += w.counts[what]
 	}
 	if w.err != nil {
-		return r, fmt.Errorf("%w: seed %d: step %d: %w", ErrViolation, seed, r.Steps, w.err)
+		return r, fmt.Errorf("%w: seed %d: step %d, %.3f s: %w\nwhat had happened:\n%s", ErrViolation, seed, r.Steps, r.Virtual.Seconds(), w.err, strings.Join(w.story, "\n"))
 	}
 	return r, nil
 }
@@ -103,7 +104,10 @@ func (w *world) run() {
 	}
 	w.clients.start()
 	w.sim.After(w.delay(500*time.Millisecond), "chaos", w.chaos)
-	if w.weather.operate {
+	if at := slices.IndexFunc(faults, func(f fault) bool { return f.name == w.weather.ambush.event }); at >= 0 {
+		w.lurk(&faults[at])
+	}
+	if w.weather.operate || w.weather.memory {
 		w.operator.begin(w)
 	}
 	end := w.sim.Now().Add(w.opts.Chaos)
@@ -113,21 +117,53 @@ func (w *world) run() {
 
 // until runs the simulation until cond holds, which it must.
 func (w *world) until(what string, cond func() bool) bool {
-	ok := w.sim.RunUntil(w.opts.MaxSteps, func() bool { return w.err != nil || cond() })
+	ok := w.err != nil || w.sim.RunUntil(w.opts.MaxSteps, func() bool {
+		w.wake()
+		return w.err != nil || cond()
+	})
 	if !ok {
 		w.failf("it does not come to pass that %s: %s", what, w.status())
 	}
 	return w.err == nil
 }
 
+// soon is until for what has to come to pass within a time, and is looked at now and then.
+func (w *world) soon(what string, within time.Duration, cond func() bool) bool {
+	end, next := w.sim.Now().Add(within), w.sim.Now()
+	done := false
+	return w.until(what, func() bool {
+		if now := w.sim.Now(); !done && !now.Before(next) {
+			if next, done = now.Add(100*time.Millisecond), cond(); !done && now.After(end) {
+				w.failf("it does not come to pass within %v that %s: %s", within, what, w.status())
+			}
+		}
+		return done
+	})
+}
+
 // status says what keeps the cluster from being whole.
 func (w *world) status() string {
-	if reason := w.serves(); reason != "" {
+	if w.over {
+		return ""
+	}
+	if reason := w.serves(); w.operator.busy {
+		return w.waiting + "; " + reason
+	} else if reason != "" {
 		return reason
+	}
+	for _, s := range w.clients.streams {
+		if !s.ended && len(s.queue) > 0 && s.told != nil {
+			return fmt.Sprintf("%s is told %s for record %d", s.name, s.told.Message, s.queue[0].first)
+		}
 	}
 	for _, k := range w.clients.consumers {
 		if n, at := k.behind(); n != nil {
 			return fmt.Sprintf("%s has read up to %d of %d on %s (it asked %s, asleep %t)", k.name, k.next, at, n.name, k.at, k.asleep)
+		}
+	}
+	for _, k := range w.clients.consumers {
+		if w.clients.last && (!k.asleep || !k.calm) {
+			return fmt.Sprintf("%s does not wait at %s; it was told %v, has seen epoch %d", k.name, k.at, k.told, k.epoch)
 		}
 	}
 	if reason := w.uneven(); reason != "" {
@@ -136,8 +172,15 @@ func (w *world) status() string {
 	if h := w.hangs(); h != nil {
 		return h.String() + "\n" + w.clients.txns.storyOf(h)
 	}
-	return ""
+	if found := w.findings(); len(found) > 0 {
+		return "the doctor says: " + found[0].Problem
+	}
+	return w.untidy()
 }
+
+// leadsWithin is how soon after the last fault and the last change each partition has a leader that
+// serves, and each node is back.
+const leadsWithin = 15 * time.Second
 
 // heal ends all faults. The cluster must become whole, answer everything, take
 // more, and hold what it said it holds.
@@ -150,15 +193,22 @@ func (w *world) heal() {
 	w.sim.Quiesce()
 	clear(w.cuts)
 	for _, n := range w.nodes {
-		n.slow = 0
-		n.boot()
+		n.slow, n.clock.Off = 0, 0
+		n.setFull(false)
+		if n != w.operator.mending {
+			n.boot()
+		}
 	}
+	w.happens("faults end", nil, "")
 	if !w.until("the operator is done", func() bool { return !w.operator.busy }) ||
-		!w.until("every shard has a leader that serves", func() bool { return w.serves() == "" }) ||
+		!w.soon("every shard has a leader that serves", leadsWithin, func() bool { return w.serves() == "" }) ||
 		!w.until("every producer is done", c.settled) ||
 		!w.until("every transaction is done, and what is committed is copied", c.transacted) ||
 		!w.stable() ||
 		!w.until("every operation is answered", func() bool { return c.open() == 0 }) {
+		return
+	}
+	if w.weather.siege > 0 && len(w.members()) >= 3 && !w.besiege() {
 		return
 	}
 	// From here on messages are late now and then, which is what a wake-up could be
@@ -177,12 +227,21 @@ func (w *world) heal() {
 			}
 		}
 	}
+	if w.groupsGetOn() && w.until("new records are acknowledged", c.settled) && w.until("waiting fetches are woken", c.consumed) && w.quiet() &&
+		w.soon("nothing is left over", findingWithin, func() bool { return w.untidy() == "" }) && w.until("all replicas are level", w.level) {
+		w.compare()
+		w.stopAll()
+	}
+}
+
+// groupsGetOn has each group commit and read.
+func (w *world) groupsGetOn() bool {
 	done := 0
-	for _, k := range c.committers {
-		k.fine = 0
+	for _, k := range w.clients.committers {
+		k.commits, k.reads = 0, 0
 		var again func()
 		again = func() {
-			if k.fine >= 2 {
+			if k.commits > 0 && k.reads > 0 {
 				done++
 				return
 			}
@@ -190,13 +249,12 @@ func (w *world) heal() {
 		}
 		w.sim.Go(k.name, again)
 	}
-	if !w.until("new records are acknowledged", c.settled) ||
-		!w.until("groups commit and read", func() bool { return done == len(c.committers) }) ||
-		!w.until("waiting fetches are woken", c.consumed) ||
-		!w.until("all replicas are level", w.level) {
-		return
-	}
-	w.compare()
+	return w.until("groups commit and read", func() bool { return done == len(w.clients.committers) })
+}
+
+// quiet demands that the doctor finds nothing.
+func (w *world) quiet() bool {
+	return w.soon("the doctor finds nothing", findingWithin, func() bool { return len(w.findings()) == 0 })
 }
 
 // serves returns why the cluster is not whole: each shard is to be led by a node
@@ -228,11 +286,11 @@ func (w *world) serves() string {
 	}
 	all := w.members()
 	for _, n := range all {
-		if !n.serves() || n.Image.Load().LiveBrokers() < len(all) {
-			return n.name + " does not serve, or knows of nodes that do not"
+		if n.serves() && (n.stopping || n.Image.Load().LiveBrokers() < len(all)) {
+			return n.name + " stops, or knows of nodes that do not serve"
 		}
 	}
-	return ""
+	return w.strangers(image)
 }
 
 // settled tells if no producer waits for anything.
@@ -334,7 +392,7 @@ func (w *world) compare() {
 				views = append(views, l.View())
 				w.clients.admin.checkStart(t.Name, part.Index, l.View())
 			}
-			if t.Internal || strings.HasPrefix(t.Name, topicPassing) {
+			if t.Internal || t.Name == topicReborn || strings.HasPrefix(t.Name, topicPassing) {
 				continue
 			}
 			switch p := (place{t.Name, part.Index}); t.Name {

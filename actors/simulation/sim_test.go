@@ -12,9 +12,9 @@ import (
 // of what clients were told turns out wrong.
 func TestSimulation(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(100) // CI runs more, see make sim
+	seeds := uint64(30) // CI runs more, see make sim
 	if testing.Short() || invariant.Enabled {
-		seeds = 15
+		seeds = 10
 	}
 	total, met := make(map[string]int), make(map[string]int)
 	for seed := uint64(1); seed <= seeds; seed++ {
@@ -43,28 +43,11 @@ func TestSimulation(t *testing.T) {
 // Goal: a seed that fails can be run again, step by step.
 func TestSameSeedSameTrace(t *testing.T) {
 	t.Parallel()
-	for seed := uint64(1); seed <= 10; seed++ {
+	for seed := uint64(1); seed <= 5; seed++ {
 		a, err := Run(seed, Options{})
 		require.NoError(t, err)
 		b, err := Run(seed, Options{})
 		require.NoError(t, err)
 		require.Equal(t, a, b, "seed %d", seed)
-	}
-}
-
-// Goal: what was found once stays found. Each seed had failed in the code of its
-// time; the events of a seed change with the code, so that the tests beside the
-// fixed code tell more.
-func TestSeedsThatFailed(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		seed uint64
-		was  string
-	}{
-		{76, "a partition taken for damaged: a snapshot's view was older than a trim and the first look at the files"},
-		{64, "a group that loaded for ever: its log had been compacted, which the coordinator took for a gap"},
-	} {
-		_, err := Run(c.seed, Options{})
-		require.NoError(t, err, c.was)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"runtime/debug"
+	"slices"
 	"time"
 )
 
@@ -16,7 +17,8 @@ type task struct {
 	n      *node // on which it runs; nil for one of the clients
 	life   int
 	name   string
-	writes bool // files
+	writes writes
+	done   bool
 	next   func() (struct{}, bool)
 	stop   func()
 	yield  func(struct{}) bool
@@ -27,7 +29,7 @@ var errAbandoned = errors.New("abandoned")
 
 // begin has a job that blocks run after a delay.
 func (w *world) begin(n *node, name string, delay time.Duration, job func()) {
-	t := &task{w: w, n: n, name: name, writes: name == "checkpoint" || name == "cleaner"}
+	t := &task{w: w, n: n, name: name, writes: writers[name]}
 	if n != nil {
 		t.life, t.name = n.life, n.name+"/"+name
 	}
@@ -39,6 +41,7 @@ func (w *world) begin(n *node, name string, delay time.Duration, job func()) {
 			}
 		}()
 		job()
+		t.done = true
 	})
 	w.tasks = append(w.tasks, t)
 	w.sim.After(delay, t.name, t.resume)
@@ -59,8 +62,10 @@ func (t *task) resume() {
 	switch {
 	case t.n == nil:
 		run()
-	case t.writes:
+	case t.writes == mayBeRefused:
 		t.n.writing(func() { w.guarded(t.n, run) })
+	case t.writes == mustBeTaken:
+		t.n.powerMayFail(run)
 	default:
 		w.guarded(t.n, run)
 	}
@@ -89,6 +94,67 @@ func (w *world) await(ctx context.Context, most time.Duration, cond func() bool)
 		w.sleep(min(pause, end.Sub(w.sim.Now())))
 	}
 	return true
+}
+
+// waiter is a task that waits for a signal.
+type waiter struct {
+	t      *task
+	ctx    context.Context //nolint:containedctx // ends the wait
+	signal <-chan struct{}
+	came   bool
+	over   bool
+}
+
+// awaitSignal has the running task wait for a signal; false if ctx ends before.
+func (w *world) awaitSignal(ctx context.Context, signal <-chan struct{}) bool {
+	x := &waiter{t: w.running, ctx: ctx, signal: signal}
+	if x.look() {
+		return x.came
+	}
+	if left, limited := w.left(ctx); limited {
+		w.sim.After(left, x.t.name, func() {
+			if !x.over {
+				x.over = true
+				x.t.resume()
+			}
+		})
+	}
+	w.waiters = append(w.waiters, x)
+	if !x.t.yield(struct{}{}) {
+		panic(errAbandoned)
+	}
+	return x.came
+}
+
+// look tells if the signal has come or the wait was cancelled.
+func (x *waiter) look() bool {
+	select {
+	case <-x.signal:
+		x.came, x.over = true, true
+	default:
+		select {
+		case <-x.ctx.Done():
+			x.over = true
+		default:
+		}
+	}
+	return x.over
+}
+
+// wake has the tasks go on whose waits are over. It is called after each step, and looks after some.
+func (w *world) wake() {
+	if w.sim.Steps()%8 != 0 {
+		return
+	}
+	w.waiters = slices.DeleteFunc(w.waiters, func(x *waiter) bool {
+		if x.over || x.t.n != nil && x.t.n.life != x.t.life {
+			return true
+		}
+		if x.look() {
+			w.sim.After(w.delay(time.Millisecond), x.t.name, x.t.resume)
+		}
+		return x.over
+	})
 }
 
 // endTasks lets go of tasks that have not come to their end.

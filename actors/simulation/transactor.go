@@ -102,7 +102,8 @@ func (k *txnReader) read() []record {
 		}
 		records, next, err := readCommitted(l.View(), from, from+1, most)
 		if err != nil {
-			k.c.w.failf("%s: %v cannot be read at %d: %v", n.name, k.place, from, err)
+			n.unreadable(k.place, from, err)
+			return
 		}
 		reply(&fetched{records: records, end: next})
 	}).(*fetched)

@@ -164,7 +164,11 @@ func (x *txnProducer) produce(n *node, tp txnfsm.TopicPartition, b batch.Batch, 
 		o.Flags |= entry.FlagStrictSequence
 	}
 	if w := x.c.w; w.late("batch late", 4) {
-		n.after(w.delay(txnTimeoutMost), "late", func() { h.Ref.Send(&o.Op) })
+		o.held = true
+		n.after(w.delay(txnTimeoutMost), "late", func() {
+			o.held = false
+			h.Ref.Send(&o.Op)
+		})
 		return
 	}
 	h.Ref.Send(&o.Op)

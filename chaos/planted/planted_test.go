@@ -25,8 +25,9 @@ type bug struct {
 	file string
 	// right is in the file once, wrong takes its place.
 	right, wrong string
-	test         string // as in go test -run
-	in           string // the test's package; empty: the file's
+	test         string   // as in go test -run
+	flags        []string // of the test
+	in           string   // the test's package; empty: the file's
 }
 
 // Goal: the tests bite. Method: each bug alone is laid over the source, and its test has to
@@ -34,7 +35,7 @@ type bug struct {
 func TestBugsAreCaught(t *testing.T) {
 	root, err := filepath.Abs("../..")
 	require.NoError(t, err)
-	for _, b := range slices.Concat(storageBugs, protocolBugs, clusterBugs, actorBugs, commandBugs) {
+	for _, b := range slices.Concat(storageBugs, protocolBugs, clusterBugs, actorBugs, commandBugs, mends) {
 		t.Run(b.name, func(t *testing.T) {
 			file := filepath.Join(root, filepath.FromSlash(b.file))
 			source, err := os.ReadFile(file)
@@ -49,7 +50,7 @@ func TestBugsAreCaught(t *testing.T) {
 			if !failed || regexp.MustCompile(`(?m)^(panic|fatal error): `).MatchString(out) {
 				t.Fatalf("%s of %s does not catch it:\n%s", b.test, b.pkg(), out)
 			}
-			t.Logf("%s, %.1f s", b.test, time.Since(began).Seconds())
+			t.Logf("%s, %.1f s %.160s", b.test, time.Since(began).Seconds(), regexp.MustCompile(`seed \d+: .*`).FindString(out))
 		})
 	}
 }
@@ -62,6 +63,7 @@ func (b *bug) run(t *testing.T, root, file, source string) string {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(overlay, replace, 0o644))
 	args := []string{"test", "-overlay", overlay, "-vet=off", "-timeout=2m", "-run=^" + b.test + "$", "./" + b.pkg()}
+	args = append(args, b.flags...)
 	if b.drawn(t, root) {
 		args = append(args, "-rapid.seed=1", "-rapid.nofailfile", "-rapid.shrinktime=0s") // each time the same, and soon
 	}

@@ -235,3 +235,17 @@ type Feature struct {
 	Name  string
 	Level int16
 }
+
+// Name returns what people call a role.
+func (r Role) Name() string {
+	switch r {
+	case Voter:
+		return "voter"
+	case NonVoter:
+		return "non-voter"
+	case Leaving:
+		return "leaving"
+	default:
+		return "unknown"
+	}
+}

@@ -50,42 +50,46 @@ func (s *shard) promised(replicaID uint64, p promise) {
 // Promises returns what other nodes have told this one, in order, with what they had told before it
 // started. To be given to its next start.
 func (h *Host) Promises() []Promise {
-	type key struct {
-		node           string
-		shard, replica uint64
-	}
-	all := make(map[key]promise)
-	for _, p := range h.opts.Promises {
-		all[key{p.Node, p.ShardID, p.ReplicaID}] = promise{p.Term, p.Match, p.Commit}
-	}
+	all := slices.Clone(h.opts.Promises)
 	h.mu.RLock()
 	running := maps.Clone(h.shards)
 	h.mu.RUnlock()
 	for id, s := range running {
 		s.mu.Lock()
 		for replica, p := range s.promises {
-			if k := (key{s.origin[replica], id, replica}); k.node != "" {
-				all[k] = p.and(all[k])
+			if node := s.origin[replica]; node != "" {
+				all = append(all, Promise{node, id, replica, p.term, p.match, p.commit})
 			}
 		}
 		s.mu.Unlock()
 	}
-	out := make([]Promise, 0, len(all))
-	for k, p := range all {
-		out = append(out, Promise{k.node, k.shard, k.replica, p.term, p.match, p.commit})
-	}
-	slices.SortFunc(out, func(a, b Promise) int {
+	order := func(a, b Promise) int {
 		return cmp.Or(cmp.Compare(a.ShardID, b.ShardID), cmp.Compare(a.ReplicaID, b.ReplicaID), cmp.Compare(a.Node, b.Node))
-	})
+	}
+	slices.SortFunc(all, order)
+	out := all[:0]
+	for _, p := range all {
+		if last := len(out) - 1; last >= 0 && order(out[last], p) == 0 {
+			out[last] = p.And(out[last])
+		} else {
+			out = append(out, p)
+		}
+	}
 	return out
 }
 
-// Forgotten returns those of a starting peer's replicas that have told this node more than
+// And returns what two promises of a replica say together.
+func (p Promise) And(old Promise) Promise {
+	both := promise{p.Term, p.Match, p.Commit}.and(promise{old.Term, old.Match, old.Commit})
+	p.Term, p.Match, p.Commit = both.term, both.match, both.commit
+	return p
+}
+
+// Forgotten returns those of a starting peer's replicas that have promised more than
 // their logs hold now: the peer runs on an older copy of its data, and must neither vote nor
 // count.
-func (h *Host) Forgotten(peer string, now []Position) []Position {
+func Forgotten(told []Promise, peer string, now []Position) []Position {
 	var out []Position
-	told := h.Promises()
 	for _, at := range now {
 		if slices.ContainsFunc(told, func(p Promise) bool {
 			return p.Node == peer && p.ShardID == at.ShardID && p.ReplicaID == at.ReplicaID &&

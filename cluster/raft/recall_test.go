@@ -42,12 +42,12 @@ func TestAnswersOfWaitingReplicasPromiseNothing(t *testing.T) {
 	}
 	require.Eventually(t, follows, patience, time.Millisecond)
 	before := known()
-	require.Empty(t, leader.Forgotten(c.nodes[waiting].name, before))
+	require.Empty(t, Forgotten(leader.Promises(), c.nodes[waiting].name, before))
 
 	hang.Remove()
 	release()
 	c.propose(3)
 	c.agree(1, 2, 3)
-	require.Empty(t, leader.Forgotten(c.nodes[waiting].name, known()))
-	require.Equal(t, before, leader.Forgotten(c.nodes[waiting].name, before))
+	require.Empty(t, Forgotten(leader.Promises(), c.nodes[waiting].name, known()))
+	require.Equal(t, before, Forgotten(leader.Promises(), c.nodes[waiting].name, before))
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,14 +35,14 @@ func newSim() *cobra.Command {
 	var f simFlags
 	cmd := &cobra.Command{
 		Use: "sim", Short: "Run the broker's own code in simulated clusters that fail", GroupID: groupNode,
-		Long: `Run the broker's actors, state machines and storage in simulated clusters, one for
-each seed, over a simulated clock, network and disk and a model of Raft. Nodes lose
-power, are cut off and change leaders while clients produce, consume, commit offsets,
-write transactions and change topics. In the end each cluster has to be whole again, and
+		Long: `Run whole nodes in simulated clusters, one for each seed, over a simulated clock,
+network and disk and a model of Raft. Nodes come and go, lose power, disks and records,
+are cut off and change leaders while clients produce, consume, commit offsets, write
+transactions and change topics. In the end each cluster has to be whole again, and
 everything that its clients were told is compared with what its replicas hold.
 
-A seed always gives the same run, so that a failure can be repeated: the command for
-it is printed. --seed with --trace prints every step of one. Exit code 1 if a seed has
+A seed always gives the same run. A failure is told with all that had happened and the
+command that repeats it. --seed with --trace prints every step of one. Exit code 1 if a seed has
 failed.
 
 --json prints an object with seeds, failed (an array of objects with seed, steps,
@@ -157,6 +158,7 @@ func (f *simFlags) command(seed uint64) string {
 const simProgress = 10 * time.Second
 
 func (f *simFlags) runSeeds(ctx context.Context, first, last uint64, opts simulation.Options, progress io.Writer) (*simResult, error) {
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a run holds little and leaves much garbage
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	out := &simResult{Failed: []simFailure{}, Counts: make(map[string]int), Met: make(map[string]int)}

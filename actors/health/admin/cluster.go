@@ -1,6 +1,9 @@
 package admin
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // Cluster is the answer of GET /api/v1/cluster. Other programs read it: fields
 // keep their names and meaning, and new ones may be added. Lists are never null.
@@ -152,6 +155,9 @@ type Progress struct {
 // Refusal is an error that repeating does not cure: the change would do harm, or
 // makes no sense. It is answered with status 409, other errors with 503.
 type Refusal struct{ Reason string }
+
+// Refuse returns a [Refusal].
+func Refuse(format string, a ...any) error { return &Refusal{Reason: fmt.Sprintf(format, a...)} }
 
 // Error returns the sentence.
 func (r *Refusal) Error() string { return r.Reason }

@@ -47,7 +47,9 @@ type Options struct {
 	// Saved is what Save was given last, nil if there is nothing.
 	Saved *State
 	// Save writes down what the next start has to know. It may block.
-	Save   func(State) error
+	Save func(State) error
+	// Go runs a job that may block; nil means a new goroutine.
+	Go     func(job func())
 	Logger zerolog.Logger
 }
 
@@ -92,6 +94,9 @@ type Clock struct {
 func New(opts Options) *Clock {
 	if opts.Machine == nil {
 		opts.Machine = runtime.RealClock()
+	}
+	if opts.Go == nil {
+		opts.Go = func(job func()) { go job() }
 	}
 	if opts.TrustAfter == 0 {
 		opts.TrustAfter = 24 * time.Hour
@@ -227,7 +232,7 @@ func (c *Clock) Check(ctx context.Context, nodes int) {
 	}
 	if nodes > 1 && !c.asking && (!c.settled.Load() || c.jump.Load() != nil) && (c.asked == 0 || elapsed-c.asked >= askInterval) {
 		c.asking, c.asked = true, elapsed
-		go c.ask(ctx)
+		c.opts.Go(func() { c.ask(ctx) })
 	}
 	c.save(elapsed)
 }
@@ -315,12 +320,12 @@ func (c *Clock) save(elapsed time.Duration) {
 		return
 	}
 	c.saving = true
-	go func() {
+	c.opts.Go(func() {
 		err := c.opts.Save(s)
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if c.saving = false; err == nil {
 			c.saved = s
 		}
-	}()
+	})
 }

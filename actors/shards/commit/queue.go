@@ -692,6 +692,9 @@ func (q *Queue) sweepDeadlines(ctx *runtime.Context) {
 	})
 	q.publishOldest()
 	q.doubt(now)
+	if len(q.flights) == 0 && q.inBytes != 0 {
+		ctx.Logger().Error().Int("bytes", q.inBytes).Msg("bug: the window holds bytes and no entry")
+	}
 }
 
 // doubt takes the oldest entry of the present run for lost if nothing has been applied

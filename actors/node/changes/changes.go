@@ -1,0 +1,350 @@
+package changes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"chronik/actors/health/admin"
+	"chronik/actors/node/core"
+	"chronik/actors/shards/progress"
+	"chronik/cluster/metafsm"
+	"chronik/cluster/placement"
+)
+
+// methodLeave tells a node that it is removed from the cluster: it stops.
+const methodLeave = "cluster.leave"
+
+const (
+	// Timeout bounds one request for a change.
+	Timeout = 10 * time.Second
+	// transferTimeout bounds one transfer of leadership.
+	transferTimeout = 3 * time.Second
+)
+
+// Handle has a node answer what others ask of it for a change.
+func Handle(n *core.Node) {
+	core.Handle(n, methodLeave, core.Plain(func(*struct{}) (struct{}, error) {
+		n.End(core.ErrRemoved)
+		return struct{}{}, nil
+	}))
+}
+
+// Step takes the next steps of a change. It may run on any node and on several
+// at once: each step is a metadata command that is refused where it does not fit
+// any more, and what is next is found out anew each time.
+func Step(ctx context.Context, n *core.Node, c admin.Change) (*admin.Progress, error) {
+	if _, err := n.Served(); err != nil {
+		return nil, err
+	}
+	ctx, cancel := n.Work.Within(ctx, Timeout)
+	defer cancel()
+	image, err := n.PresentImage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	x := &changing{n: n, image: image, out: &admin.Progress{Steps: []string{}, Waiting: []string{}}}
+	switch c.Action {
+	case admin.ActionTransfer:
+		err = x.transferLeader(ctx, c.Shard, c.Node)
+	case admin.ActionDrain:
+		err = x.drain(ctx, c.Node)
+	case admin.ActionUndrain:
+		err = x.undrain(ctx, c.Node)
+	case admin.ActionRemove:
+		err = x.remove(ctx, c.Node, c.Force)
+	case admin.ActionUpgrade:
+		err = x.upgrade(ctx, c.DryRun)
+	case admin.ActionRebalance:
+		err = x.rebalance(ctx, c.DryRun)
+	default:
+		err = admin.Refuse("there is no change %q", c.Action)
+	}
+	if err != nil {
+		return nil, err
+	}
+	n.Logger.Info().Str("change", c.Action).Strs("steps", x.out.Steps).Bool("done", x.out.Done).Msg("cluster change")
+	return x.out, nil
+}
+
+// Remove takes the next steps to remove a node that is away, by metadata that are present, and
+// returns them in words.
+func Remove(ctx context.Context, n *core.Node, image *metafsm.Image, name string) ([]string, error) {
+	x := &changing{n: n, image: image, out: &admin.Progress{}}
+	err := x.remove(ctx, name, false)
+	return x.out.Steps, err
+}
+
+// Prefer evens out who should lead the shards.
+func Prefer(ctx context.Context, n *core.Node, image *metafsm.Image) error {
+	x := &changing{n: n, image: image}
+	for _, p := range placement.EvenLeaders(image) {
+		if err := x.propose(ctx, &p.Command); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// changing is one request for a change under way.
+type changing struct {
+	n     *core.Node
+	image *metafsm.Image
+	out   *admin.Progress
+}
+
+func (x *changing) step(format string, a ...any) {
+	x.out.Steps = append(x.out.Steps, fmt.Sprintf(format, a...))
+}
+
+func (x *changing) wait(format string, a ...any) {
+	x.out.Waiting = append(x.out.Waiting, fmt.Sprintf(format, a...))
+}
+
+// called returns the brokers that people call so.
+func (x *changing) called(name string) (named []*metafsm.Broker) {
+	for _, b := range x.image.Brokers() {
+		if name != "" && core.LabelOf(b) == name {
+			named = append(named, b)
+		}
+	}
+	return named
+}
+
+// broker finds a broker by id or name.
+func (x *changing) broker(node string) (*metafsm.Broker, error) {
+	if b := x.image.BrokerByName(node); b != nil {
+		return b, nil
+	}
+	if id, err := strconv.ParseInt(node, 10, 32); err == nil {
+		if b := x.image.Broker(int32(id)); b != nil {
+			return b, nil
+		}
+	}
+	if named := x.called(node); len(named) == 1 {
+		return named[0], nil
+	} else if len(named) > 1 {
+		return nil, admin.Refuse("nodes %d and %d are both called %s: name one by its id", named[0].ID, named[1].ID, node)
+	}
+	if node == "" {
+		return nil, admin.Refuse("no node is named")
+	}
+	return nil, admin.Refuse("there is no node %s in the cluster", node)
+}
+
+// propose proposes a command and refuses what the machine refuses.
+func (x *changing) propose(ctx context.Context, cmd metafsm.Command) error {
+	res, err := x.n.Client().Propose(ctx, cmd)
+	switch {
+	case err != nil:
+		return err
+	case res.Stale:
+		return errors.New("the cluster's metadata changed meanwhile; try again")
+	case res.Code != 0:
+		return admin.Refuse("%s", res.Message)
+	}
+	return nil
+}
+
+// transferLeader hands a shard to a node and makes that its preferred leader:
+// leadership would return to the old one otherwise.
+func (x *changing) transferLeader(ctx context.Context, shardID uint64, node string) error {
+	s := x.image.Shard(shardID)
+	if s == nil {
+		return admin.Refuse("there is no shard %d", shardID)
+	}
+	to, err := x.broker(node)
+	if err != nil {
+		return err
+	}
+	r, member := s.Replica(to.ID)
+	switch {
+	case !member:
+		return admin.Refuse("node %d has no replica of shard %d", to.ID, s.ID)
+	case r.Role != metafsm.Voter:
+		return admin.Refuse("the replica of shard %d on node %d does not vote", s.ID, to.ID)
+	case to.Fenced:
+		return admin.Refuse("node %d is away", to.ID)
+	case x.n.IsOffline(s.ID, to.ID):
+		return admin.Refuse("the replica of shard %d on node %d cannot serve all of it and must not lead", s.ID, to.ID)
+	}
+	if p, err := x.ask(ctx, s.ID); err == nil {
+		if rp, ok := p.Replica(r.ReplicaID); ok && !rp.InSync {
+			return admin.Refuse("the replica of shard %d on node %d is behind and cannot lead yet", s.ID, to.ID)
+		}
+	}
+	if s.Kind != metafsm.Meta && s.Replicas[0] != r {
+		if err := x.propose(ctx, &metafsm.PreferReplica{Shard: s.ID, ReplicaID: r.ReplicaID}); err != nil {
+			return err
+		}
+		x.step("shard %d: node %d is the preferred leader", s.ID, to.ID)
+	}
+	x.out.Done = x.lead(ctx, s, r)
+	return nil
+}
+
+// ask asks a shard's leader how far its replicas follow.
+func (x *changing) ask(ctx context.Context, shardID uint64) (progress.Shard, error) {
+	ctx, cancel := x.n.Work.Within(ctx, core.AnswerTimeout)
+	defer cancel()
+	return x.n.Ask(ctx, shardID)
+}
+
+// lead has a replica lead its shard, and tells if it does now.
+func (x *changing) lead(ctx context.Context, s *metafsm.Shard, r metafsm.Replica) bool {
+	if leader, err := x.n.LeaderOf(s.ID); err == nil && leader.ID == r.NodeID {
+		return true
+	}
+	ctx, cancel := x.n.Work.Within(ctx, transferTimeout)
+	defer cancel()
+	if err := x.n.Transfer(ctx, s.ID, r.ReplicaID); err != nil {
+		x.wait("shard %d: node %d does not lead it yet: %v", s.ID, r.NodeID, err)
+		return false
+	}
+	x.step("shard %d: node %d leads", s.ID, r.NodeID)
+	return true
+}
+
+// drain takes leaders and replicas from a running node, which gets no others.
+func (x *changing) drain(ctx context.Context, node string) error {
+	n, err := x.broker(node)
+	if err != nil {
+		return err
+	}
+	if n.Fenced {
+		return admin.Refuse("node %d is away: nothing can be taken from it; 'chronik cluster remove %d' gives it up", n.ID, n.ID)
+	}
+	if e := placement.Evacuate(x.image, n.ID, false, true, x.n.Placement()); e.Refused != "" {
+		return admin.Refuse("%s", e.Refused)
+	}
+	if !n.Cordoned {
+		if err := x.propose(ctx, &metafsm.CordonBroker{ID: n.ID, Cordoned: true}); err != nil {
+			return err
+		}
+		x.step("node %d gets nothing new until 'chronik cluster undrain %d'", n.ID, n.ID)
+	}
+	done, err := x.evacuate(ctx, n, false, true)
+	if err != nil || !done {
+		return err
+	}
+	x.out.Done = x.giveMetadata(ctx, n)
+	return nil
+}
+
+// undrain lets a node get leaders and replicas again.
+func (x *changing) undrain(ctx context.Context, node string) error {
+	n, err := x.broker(node)
+	if err != nil {
+		return err
+	}
+	x.out.Done = true
+	if !n.Cordoned {
+		return nil
+	}
+	if err := x.propose(ctx, &metafsm.CordonBroker{ID: n.ID}); err != nil {
+		return err
+	}
+	x.step("node %d can get leaders and replicas again", n.ID)
+	return nil
+}
+
+// evacuate takes the next steps of an evacuation and tells if it is done.
+func (x *changing) evacuate(ctx context.Context, n *metafsm.Broker, metadata, replace bool) (done bool, err error) {
+	e := placement.Evacuate(x.image, n.ID, metadata, replace, x.n.Placement())
+	if e.Refused != "" {
+		return false, admin.Refuse("%s", e.Refused)
+	}
+	for i, cmd := range e.Commands {
+		if err := x.propose(ctx, cmd); err != nil {
+			return false, err
+		}
+		x.step("%s", e.Steps[i])
+	}
+	x.out.Waiting = append(x.out.Waiting, e.Waiting...)
+	return e.Done(), nil
+}
+
+// giveMetadata takes the leadership of the metadata from a node, and tells if it
+// is elsewhere now.
+func (x *changing) giveMetadata(ctx context.Context, n *metafsm.Broker) bool {
+	s := x.image.Shard(core.MetaShard)
+	if leader, err := x.n.LeaderOf(core.MetaShard); err == nil && leader.ID != n.ID {
+		return true
+	}
+	p, err := x.ask(ctx, core.MetaShard)
+	if err != nil {
+		x.wait("the metadata: %v", err)
+		return false
+	}
+	for _, r := range s.Replicas {
+		rp, ok := p.Replica(r.ReplicaID)
+		if b := x.image.Broker(r.NodeID); r.NodeID != n.ID && r.Role == metafsm.Voter && ok && rp.InSync && b != nil && !b.Fenced && !b.Cordoned {
+			return x.lead(ctx, s, r)
+		}
+	}
+	x.wait("the metadata: no other voter is level")
+	return false
+}
+
+// remove takes a node out of the cluster.
+func (x *changing) remove(ctx context.Context, node string, force bool) error {
+	n, err := x.broker(node)
+	if err != nil {
+		return x.removedAlready(node, err)
+	}
+	if !n.Fenced {
+		if !force {
+			return admin.Refuse("node %d is running, or was until a moment ago: stop it first, or use --force", n.ID)
+		}
+		return x.dismiss(ctx, n)
+	}
+	done, err := x.evacuate(ctx, n, true, false)
+	if err != nil || !done {
+		return err
+	}
+	if err := x.propose(ctx, &metafsm.RemoveBroker{ID: n.ID}); err != nil {
+		return err
+	}
+	x.n.Peers.Forget(n.Name)
+	x.step("node %d (%s) is no member of the cluster any more", n.ID, n.Name)
+	x.out.Done = true
+	return nil
+}
+
+// removedAlready makes a repeated removal a success: ids are not given twice.
+func (x *changing) removedAlready(node string, unknown error) error {
+	id, err := strconv.ParseInt(node, 10, 32)
+	if err != nil || id < 1 || int32(id) >= x.image.NextBrokerID() {
+		return unknown
+	}
+	x.step("node %d is no member of the cluster", id)
+	x.out.Done = true
+	return nil
+}
+
+// dismiss takes from a running node what others can take over, and has it stop.
+// Once it counts as away it is removed like any other.
+func (x *changing) dismiss(ctx context.Context, n *metafsm.Broker) error {
+	if n.ID == x.n.ID() {
+		return admin.Refuse("node %d cannot remove itself: ask another node", n.ID)
+	}
+	if e := placement.Evacuate(x.image, n.ID, true, false, x.n.Placement()); e.Refused != "" {
+		return admin.Refuse("%s", e.Refused)
+	}
+	done, err := x.evacuate(ctx, n, false, true)
+	if _, refused := errors.AsType[*admin.Refusal](err); refused {
+		done, err = true, nil // nobody can take the rest over, and without it there is a majority
+	}
+	if err != nil || !done {
+		return err
+	}
+	ctx, cancel := x.n.Work.Within(ctx, core.AnswerTimeout)
+	defer cancel()
+	if err := x.n.Call(ctx, n.Name, methodLeave, struct{}{}, nil); err == nil {
+		x.step("node %d was told to stop", n.ID)
+	}
+	x.wait("node %d stops", n.ID)
+	return nil
+}

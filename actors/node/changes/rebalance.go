@@ -1,0 +1,157 @@
+package changes
+
+import (
+	"context"
+
+	"chronik/cluster/metafsm"
+	"chronik/cluster/placement"
+)
+
+// rebalance makes preferred leaders even and lets them lead, then the number of
+// replicas, so that each node can get its share, and then bytes by moving partitions.
+func (x *changing) rebalance(ctx context.Context, dryRun bool) error {
+	if err := x.evenLeaders(ctx, dryRun); err != nil {
+		return err
+	}
+	if !x.out.Done && !dryRun {
+		return nil // the rest follows once leaders lead
+	}
+	if even, err := x.evenReplicas(ctx, dryRun); err != nil || !even {
+		x.out.Done = false
+		return err
+	}
+	return x.evenPartitions(ctx, dryRun)
+}
+
+// replacementsAtOnce is how many shards get another member at the same time.
+const replacementsAtOnce = 4
+
+// evenReplicas begins the next replacements, once those under way have ended, and
+// tells if there are none.
+func (x *changing) evenReplicas(ctx context.Context, dryRun bool) (even bool, err error) {
+	settled := x.membersSettled()
+	if !settled && !dryRun {
+		return false, nil
+	}
+	plan := placement.EvenReplicas(x.image)
+	if dryRun {
+		for i := range plan {
+			x.step("%s", plan[i].String())
+		}
+		if len(plan) > 0 {
+			x.step("then partitions move until bytes and leaders are even")
+		}
+		return settled && len(plan) == 0, nil
+	}
+	for _, r := range plan[:min(len(plan), replacementsAtOnce)] {
+		for _, cmd := range r.Commands {
+			if err := x.propose(ctx, cmd); err != nil {
+				return false, err
+			}
+		}
+		x.step("%s", r.String())
+	}
+	return len(plan) == 0, nil
+}
+
+// membersSettled tells if no shard's members on live nodes change, and notes which do.
+func (x *changing) membersSettled() bool {
+	settled := true
+	for _, s := range x.image.Shards() {
+		wanted := placement.WantedVoters(x.image, s, x.n.Placement())
+		for _, r := range s.Replicas {
+			n := x.image.Broker(r.NodeID)
+			switch {
+			case s.Kind == metafsm.Meta || n == nil || n.Fenced:
+				continue
+			case r.Role == metafsm.Leaving:
+				x.wait("shard %d: the replica on node %d leaves when its successor has the data", s.ID, r.NodeID)
+			case r.Role == metafsm.NonVoter && s.Voters() < wanted:
+				x.wait("shard %d: the replica on node %d gets the data", s.ID, r.NodeID)
+			default:
+				continue
+			}
+			settled = false
+		}
+	}
+	return settled
+}
+
+// movesAtOnce is how many partitions a rebalance has on their way. What serves only together goes
+// together, however many they are.
+const movesAtOnce = 8
+
+// evenPartitions begins the next moves, once those under way have ended.
+func (x *changing) evenPartitions(ctx context.Context, dryRun bool) error {
+	for _, m := range x.image.Moves() {
+		if t := x.image.TopicByID(m.Topic); t != nil {
+			x.wait("partition %d of %s moves from shard %d to shard %d", m.Index, t.Name, m.From, m.To)
+		}
+	}
+	if len(x.out.Waiting) > 0 && !dryRun {
+		x.out.Done = false
+		return nil
+	}
+	sizes, err := x.n.Sizes(ctx, x.image)
+	if err != nil {
+		x.wait("%v", err)
+		x.out.Done = false
+		return nil
+	}
+	moves := placement.EvenPartitions(x.image, sizes, x.n.Placement())
+	x.out.Done = x.out.Done && len(moves) == 0
+	for i := range moves {
+		if dryRun {
+			x.step("%s", moves[i].String())
+			continue
+		}
+		if i >= movesAtOnce && !moves[i].Tied {
+			break
+		}
+		if err := x.propose(ctx, &moves[i].Command); err != nil {
+			return err
+		}
+		x.step("%s", moves[i].String())
+	}
+	return nil
+}
+
+// evenLeaders makes preferred leaders even and lets them lead.
+func (x *changing) evenLeaders(ctx context.Context, dryRun bool) error {
+	prefer := placement.EvenLeaders(x.image)
+	first := make(map[uint64]uint64) // preferred replica by shard, as it will be
+	for i := range prefer {
+		p := &prefer[i]
+		first[p.Command.Shard] = p.Command.ReplicaID
+		if !dryRun {
+			if err := x.propose(ctx, &p.Command); err != nil {
+				return err
+			}
+		}
+		x.step("%s", p.String())
+	}
+	x.out.Done = true
+	for _, s := range x.image.Shards() {
+		r := s.Replicas[0]
+		for _, m := range s.Replicas {
+			if m.ReplicaID == first[s.ID] {
+				r = m
+			}
+		}
+		to := x.image.Broker(r.NodeID)
+		leader, err := x.n.LeaderOf(s.ID)
+		if s.Kind == metafsm.Meta || r.Role != metafsm.Voter || to == nil || to.Fenced || err == nil && leader.ID == to.ID {
+			continue
+		}
+		switch {
+		case err != nil:
+			x.wait("shard %d: %v", s.ID, err)
+			x.out.Done = false
+		case dryRun:
+			x.step("shard %d: node %d leads instead of node %d", s.ID, to.ID, leader.ID)
+		default:
+			x.out.Done = x.lead(ctx, s, r) && x.out.Done
+		}
+	}
+	return nil
+}

@@ -1,0 +1,61 @@
+package changes
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"chronik/actors/health/admin"
+	"chronik/cluster/metafsm"
+)
+
+// CommonLevel returns the highest level that all registered nodes support, those
+// that are away included: they may come back.
+func CommonLevel(image *metafsm.Image) uint32 {
+	level := uint32(0)
+	for at, b := range image.Brokers() {
+		// A founder that never registered supports what the cluster began with.
+		supports := max(b.MaxLevel, image.Level())
+		if at == 0 || supports < level {
+			level = supports
+		}
+	}
+	return level
+}
+
+// upgrade finalizes the highest level that all nodes support (R5). The metadata
+// rise by it at once; the leaders of the other shards follow. Nothing leads back:
+// an operator decides when, not the arrival of the last new program.
+func (x *changing) upgrade(ctx context.Context, dryRun bool) error {
+	from, to := x.image.Level(), CommonLevel(x.image)
+	var old []string
+	for _, b := range x.image.Brokers() {
+		if b.MaxLevel <= from {
+			old = append(old, fmt.Sprintf("%d (%s)", b.ID, b.Name))
+		}
+	}
+	switch {
+	case to > from && dryRun:
+		x.step("the cluster would go from level %d to %d; nodes that support less could not run any more", from, to)
+		x.out.Done = true
+		return nil
+	case to > from:
+		if err := x.propose(ctx, &metafsm.SetLevel{Level: to}); err != nil {
+			return err
+		}
+		x.step("the cluster goes from level %d to %d", from, to)
+		return nil
+	case len(old) < len(x.image.Brokers()):
+		return admin.Refuse("the cluster stays at level %d: node %s supports no more; run a newer program there first", from, strings.Join(old, ", "))
+	}
+	behind := 0
+	for _, s := range x.image.Shards() {
+		if s.Kind != metafsm.Meta && s.Level < from {
+			behind++
+		}
+	}
+	if x.out.Done = behind == 0; !x.out.Done {
+		x.wait("%d shards are not at level %d yet", behind, from)
+	}
+	return nil
+}

@@ -1,0 +1,114 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/vmihailenco/msgpack/v5"
+)
+
+// Methods that a member of the cluster calls of another.
+const (
+	// methodCoordinate has the coordinator of a transactional id answer a Kafka request.
+	methodCoordinate = "transaction.coordinate"
+	// methodMark has markers written by the leader of a shard.
+	methodMark = "transaction.mark"
+	// methodPull asks a replica of a partition's old shard for records.
+	methodPull = "moves.pull"
+	// methodSeal asks the leader of the old shard to stop.
+	methodSeal = "moves.seal"
+)
+
+// AnswerTimeout bounds how long another node is waited for by who wants to see the cluster's
+// state.
+const AnswerTimeout = time.Second
+
+// Call calls a method of another node. A nil resp throws the answer away.
+func (n *Node) Call(ctx context.Context, peer, method string, req, resp any) error {
+	return call(ctx, n.Peers.Call, peer, method, req, resp)
+}
+
+// CallBulk is Call for large answers.
+func (n *Node) CallBulk(ctx context.Context, peer, method string, req, resp any) error {
+	return call(ctx, n.Peers.CallBulk, peer, method, req, resp)
+}
+
+func call(
+	ctx context.Context, by func(context.Context, string, string, []byte) ([]byte, error), peer, method string, req, resp any,
+) error {
+	raw, err := msgpack.Marshal(req)
+	if err != nil {
+		return err
+	}
+	raw, err = by(ctx, peer, method, raw)
+	if err != nil || resp == nil {
+		return err
+	}
+	return msgpack.Unmarshal(raw, resp)
+}
+
+// method answers one kind of call.
+type method struct {
+	answer func(ctx context.Context, peer string, raw []byte) ([]byte, error)
+	early  bool
+}
+
+// Handle has the node answer a method while it is ready. Requests and answers only ever get new
+// fields. All methods are entered before the node has peers.
+func Handle[Q, R any](n *Node, name string, answer func(ctx context.Context, peer string, req *Q) (R, error)) {
+	n.methods[name] = method{answer: func(ctx context.Context, peer string, raw []byte) ([]byte, error) {
+		var req Q
+		if err := msgpack.Unmarshal(raw, &req); err != nil {
+			return nil, err
+		}
+		resp, err := answer(ctx, peer, &req)
+		if err != nil {
+			return nil, err
+		}
+		return msgpack.Marshal(resp)
+	}}
+}
+
+// HandleEarly is Handle for what is answered also while the node starts: the other one may wait
+// for it.
+func HandleEarly[Q, R any](n *Node, name string, answer func(ctx context.Context, peer string, req *Q) (R, error)) {
+	Handle(n, name, answer)
+	n.methods[name] = method{n.methods[name].answer, true}
+}
+
+// Plain makes an answer of a function that does not wait, and does not care who asks.
+func Plain[Q, R any](answer func(req *Q) (R, error)) func(context.Context, string, *Q) (R, error) {
+	return func(_ context.Context, _ string, req *Q) (R, error) { return answer(req) }
+}
+
+// ErrNotReady is what a node answers that does not serve.
+var ErrNotReady = errors.New("it is starting or stopping")
+
+// Answer answers another node's call. Links let only those of the same cluster through, but for
+// what is [Unclustered].
+func (n *Node) Answer(ctx context.Context, peer, name string, raw []byte) ([]byte, error) {
+	m, known := n.methods[name]
+	switch {
+	case !m.early && !n.Ready.Load():
+		return nil, ErrNotReady
+	case !known:
+		return nil, fmt.Errorf("unknown method %q", name)
+	}
+	return m.answer(ctx, peer, raw)
+}
+
+func (n *Node) handleCalls() {
+	HandleEarly(n, methodPromise, n.promise)
+	HandleEarly(n, methodStands, n.stands)
+	HandleEarly(n, methodJoin, n.letIn)
+	HandleEarly(n, methodClock, Plain(n.ownClock))
+	Handle(n, methodProgress, Plain(func(*struct{}) (progressResponse, error) { return n.ownProgress(), nil }))
+	Handle(n, methodSizes, Plain(func(*struct{}) (*sizesResponse, error) { return &sizesResponse{Sizes: n.ownSizes()}, nil }))
+	Handle(n, methodTransfer, n.answerTransfer)
+	Handle(n, methodCoordinate, n.Txns.coordinate)
+	Handle(n, methodMark, n.Txns.marked)
+	Handle(n, methodPull, Plain(n.pull))
+	Handle(n, methodSeal, n.seal)
+}

@@ -1,0 +1,58 @@
+package core
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"chronik/actors/peers/daytime"
+)
+
+const (
+	// clockFile has what a start must know of the time of day.
+	clockFile = "clock.json"
+	// methodClock asks a node what its machine's clock shows.
+	methodClock = "cluster.clock"
+)
+
+type clockResponse struct {
+	NowMs int64 `msgpack:"now_ms"`
+}
+
+// newClock makes the clock of the node's actors and records. If what was saved cannot be read, the
+// machine's clock is all there is.
+func (n *Node) newClock() *daytime.Clock {
+	saved := new(daytime.State)
+	if n.Dir.Load(clockFile, saved) != nil {
+		saved = nil
+	}
+	return daytime.New(daytime.Options{
+		Machine: n.Machine, Boot: n.Boot, TrustAfter: n.Options.TrustClockAfter, Others: n.otherClocks, Go: n.Jobs("clock"),
+		Saved: saved, Save: func(s daytime.State) error { return n.Dir.Save(clockFile, &s) }, Logger: n.Logger,
+	})
+}
+
+// ownClock tells what the machine's clock shows, right or wrong.
+func (n *Node) ownClock(*struct{}) (*clockResponse, error) {
+	return &clockResponse{NowMs: n.Machine.Now().UnixMilli()}, nil
+}
+
+// otherClocks implements daytime.Options.Others.
+func (n *Node) otherClocks(ctx context.Context, now func() time.Time) (ahead []time.Duration, nodes int) {
+	ctx, cancel := n.Work.Within(ctx, CallTimeout)
+	defer cancel()
+	brokers := n.Image.Load().Brokers()
+	var mu sync.Mutex
+	n.Each("clock", len(brokers), func(i int) {
+		var resp clockResponse
+		asked := now()
+		if brokers[i].ID == n.ID() || n.Call(ctx, brokers[i].Name, methodClock, struct{}{}, &resp) != nil {
+			return
+		}
+		took := now().Sub(asked)
+		mu.Lock()
+		defer mu.Unlock()
+		ahead = append(ahead, time.UnixMilli(resp.NowMs).Sub(asked.Add(took/2)))
+	})
+	return ahead, len(brokers)
+}

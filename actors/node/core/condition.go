@@ -1,0 +1,92 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"chronik/actors/control/leaders"
+	"chronik/cluster/gossip"
+)
+
+// How a node gets on is told to all, and leadership goes to who serves well
+// (leaders.Condition, membership.Nodes).
+
+// SetDelay notes how long what this node leads has to wait for it, and tells the others.
+func (n *Node) SetDelay(d time.Duration) {
+	n.delay.Store(int64(d))
+	n.TellCondition()
+}
+
+// TellCondition tells the other nodes how this one gets on. It may be called at any time,
+// from any goroutine.
+func (n *Node) TellCondition() {
+	image := n.Image.Load()
+	if !n.Ready.Load() || image == nil {
+		return
+	}
+	var nodes, unreached []int32
+	for _, b := range image.Brokers() {
+		nodes = append(nodes, b.ID)
+	}
+	for _, b := range n.Unreached() {
+		unreached = append(unreached, b.ID)
+	}
+	slices.Sort(unreached)
+	n.Leaders.SetCondition(n.ID(), leaders.Condition{Delay: time.Duration(n.delay.Load()), Unreached: unreached}, nodes, n.Work.Now())
+}
+
+// TellMeta tells the other nodes if this one leads the metadata.
+func (n *Node) TellMeta() {
+	term := uint64(0)
+	if info := n.Raft.Leader(MetaShard, n.MetaReplica()); info.IsLocal() {
+		term = info.Term
+	}
+	n.Leaders.SetMeta(MetaShard, term)
+}
+
+// fitness implements membership.Nodes.
+type fitness struct{ n *Node }
+
+func (f fitness) Fitter(a, b int32, members []int32) bool {
+	return f.n.Leaders.Fitter(a, b, members, f.n.Work.Now())
+}
+
+// Rested implements membership.Nodes. What a node gives away because it stops must not go back
+// to it, though it serves better than those that are left.
+func (f fitness) Rested(node int32) bool {
+	return !f.n.IsStopping(node) && f.n.Leaders.Rested(node, f.n.Work.Now())
+}
+
+func (f fitness) PoorFor(node int32) time.Duration {
+	return f.n.Leaders.PoorFor(node, f.n.Work.Now())
+}
+
+// Stops implements membership.Nodes.
+func (f fitness) Stops(node int32) bool { return f.n.IsStopping(node) }
+
+// IsStopping tells if a node has said that it stops. This one takes nothing from others before
+// it has started either.
+func (n *Node) IsStopping(node int32) bool {
+	if node == n.ID() {
+		return !n.Ready.Load()
+	}
+	other := n.Image.Load().Broker(node)
+	if other == nil {
+		return false
+	}
+	e, _ := n.Peers.View().Find(other.Name)
+	return e.Health == gossip.HealthStopping
+}
+
+// leaderID implements membership.Options.Leader.
+func (n *Node) leaderID(shard uint64) int32 {
+	if leader, err := n.LeaderOf(shard); err == nil {
+		return leader.ID
+	}
+	return 0
+}
+
+// IsOffline tells if a node's replica of a shard cannot serve all of it.
+func (n *Node) IsOffline(shard uint64, node int32) bool {
+	return len(n.Leaders.OfflineOn(node, shard)) > 0
+}

@@ -1,0 +1,186 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"chronik/actors/control/membership"
+	"chronik/actors/coordinators/coordinator"
+	"chronik/actors/news"
+	"chronik/actors/runtime"
+	"chronik/actors/shards/commit"
+	"chronik/actors/shards/mover"
+	"chronik/actors/shards/partition"
+	"chronik/actors/shards/replicas"
+	"chronik/actors/shards/retention"
+	"chronik/cluster/metafsm"
+	"chronik/cluster/raft"
+	"chronik/cluster/replica"
+	"chronik/cluster/shardfsm"
+	"chronik/wal/partlog"
+)
+
+// Host begins to host what the metadata say that this node hosts.
+func (n *Node) Host() error {
+	opts := n.Options
+	groups, txns, queue := opts.Groups, opts.Transactions, opts.Queue
+	groups.Latest, groups.Settled, groups.Metrics = n.Clock.Latest, n.Clock.Settled, coordinator.NewMetrics(n.Metrics)
+	txns.Latest, txns.Settled = n.Clock.Latest, n.Clock.Settled
+	if txns.Config == nil {
+		txns.Config = n.txnConfig
+	}
+	queue.Doubtful, queue.Metrics = n.Clock.Doubtful, commit.NewMetrics(n.Metrics)
+	if err := n.Groups.start(n, groups, opts.OffsetsPartitions); err != nil {
+		return err
+	}
+	if err := n.Txns.start(n, txns, opts.TransactionsPartitions); err != nil {
+		return err
+	}
+	ref, err := n.System.Spawn(runtime.Props{Name: "replicas", New: replicas.Producer(replicas.Options{
+		NodeID: n.ID(), System: n.System, Table: &n.Table, Meta: n.Metadata.ref.Load(), Fatal: n.Fatal, Work: n.Work,
+		NewReplica: n.newReplica, Queue: queue, Full: n.lacksRoom,
+		OnPartition: func(t *metafsm.Topic, h *partition.Handle, gone bool) {
+			n.Groups.PartitionChanged(t, h, gone)
+			n.Txns.PartitionChanged(t, h, gone)
+		},
+		OnRole: n.roleChanged, OnQueue: n.Shards.SetQueue, OnShard: n.shardChanged, OnTopicsDeleted: n.Groups.TopicsDeleted,
+	})})
+	if err != nil {
+		return err
+	}
+	k := opts.Membership
+	k.Offline, k.Nodes, k.Leader = n.IsOffline, fitness{n}, n.leaderID
+	k.Self, k.Placement, k.Raft, k.Propose, k.Run, k.Resume = n.Name, opts.Placement, n.Raft, n.Propose, n.Jobs("membership"), n.briefMembership
+	if err := n.Spawn(&n.Membership, "membership", func() runtime.Actor { return membership.New(k) }, n.briefMembership); err != nil {
+		return err
+	}
+	m := opts.Mover
+	m.Source, m.Target, m.Propose, m.Progress, m.Run, m.Resume = source{n}, n.Moving, n.Propose, &n.Moves, n.Jobs("mover"), n.briefMover
+	if err := n.Spawn(&n.Mover, "mover", func() runtime.Actor { return mover.New(m) }, n.briefMover); err != nil {
+		return err
+	}
+	r := opts.Retention
+	r.Settled, r.Metrics = n.Clock.Settled, retention.NewMetrics(n.Metrics)
+	r.IdleLimit = func(shard uint64, beforeMs, latestMs int64) (int64, bool) {
+		return n.Shards.IdleLimit(shard, beforeMs, latestMs, opts.ProducerBytes)
+	}
+	r.Image, r.Table, r.Go = n.Image.Load, &n.Table, n.Jobs("retention")
+	if err := n.Spawn(nil, "retention", func() runtime.Actor { return retention.New(r) }, nil); err != nil {
+		return err
+	}
+	c := opts.Cleaner
+	c.Settled, c.Logger = n.Clock.Settled, n.Logger
+	c.Image, c.Table, c.Checkpoint, c.Fatal, c.Go = n.Image.Load, &n.Table, n.checkpointDue, n.Fatal, n.Jobs("cleaner")
+	if err := n.Spawn(nil, "cleaner", func() runtime.Actor { return retention.NewCleaner(c) }, nil); err != nil {
+		return err
+	}
+	n.Replicas.ref.Store(ref)
+	if image := n.Image.Load(); image != nil {
+		ref.Send(news.ImageChanged{Image: image})
+	}
+	return nil
+}
+
+// newReplica builds the local replica of a data or coordination shard.
+func (n *Node) newReplica(s *metafsm.Shard, r metafsm.Replica, sink *replicas.Sink) replicas.Replica {
+	if s.Kind == metafsm.Coordination {
+		sink.Observe = func(_ uint64, res *shardfsm.Result) {
+			n.Groups.observe(res)
+			n.Txns.observe(res)
+		}
+		sink.ObserveRestored = n.Restored
+	}
+	data := replica.NewData(n.DataOptions(s.ID, r.ReplicaID, sink))
+	start := raft.ShardConfig{ShardID: s.ID, ReplicaID: r.ReplicaID, Members: make(map[uint64]string, len(s.Initial))}
+	for _, m := range InitialMembers(n.Image.Load(), s) {
+		start.Members[m.ReplicaID] = m.Name
+	}
+	if _, initial := start.Members[r.ReplicaID]; !initial {
+		start.Members, start.Join, start.NonVoting = nil, true, true
+	}
+	start.Campaign = !start.Join && s.Initial[0].ReplicaID == r.ReplicaID
+	id := raft.Stored{ShardID: s.ID, ReplicaID: r.ReplicaID}
+	return replicas.Replica{
+		Data: data, Start: func() error { return n.startReplica(data, &start) }, Stop: func() { n.Options.Remove(id) },
+		NewProposer: n.newProposer(s.ID),
+		Leader:      func() raft.LeaderInfo { return n.Raft.Leader(s.ID, r.ReplicaID) },
+	}
+}
+
+// DataOptions are those of a replica here.
+func (n *Node) DataOptions(shard, id uint64, sink replica.Sink) replica.DataOptions {
+	o := n.Options.Data(shard, id)
+	o.ShardID, o.ReplicaID, o.Sink, o.CheckpointDue, o.Fatal = shard, id, sink, n.checkpointDue, n.Fatal
+	o.FS, o.Dir, o.Log, o.Logger, o.MaxLevel = n.Dir.FS, n.Dir.Replicas(), n.Log, n.Logger, n.MaxLevel
+	o.Partlog.Rolling, o.Partlog.OnDamage = n.rolling, n.Options.OnDamage
+	return o
+}
+
+// rolling returns when segments of a partition end, by the present
+// configuration of its topic.
+func (n *Node) rolling(partition uint64) partlog.Rolling {
+	image := n.Image.Load()
+	if image == nil {
+		return partlog.Rolling{}
+	}
+	t, _, ok := image.Partition(partition)
+	for _, m := range image.Moves() {
+		if m.NewID == partition { // on its way here
+			t = image.TopicByID(m.Topic)
+			ok = t != nil
+		}
+	}
+	if !ok {
+		return partlog.Rolling{}
+	}
+	r := partlog.Rolling{Bytes: t.Config.SegmentBytes, Millis: t.Config.SegmentMs}
+	if t.Config.Compacts() {
+		// What is not sealed cannot be compacted.
+		r.Millis = min(r.Millis, t.Config.MaxCompactionLagMs)
+	}
+	return r
+}
+
+func (n *Node) startReplica(data *replica.Data, start *raft.ShardConfig) error {
+	load := data.Load
+	fresh := start.Join && n.Raft.LastIndex(start.ShardID, start.ReplicaID) == 0
+	id := raft.Stored{ShardID: start.ShardID, ReplicaID: start.ReplicaID}
+	if may, err := n.Options.MayBegin(id, fresh); !may {
+		return err
+	}
+	if fresh {
+		load = data.LoadNew
+	}
+	err := replica.AwaitRoom(n.Living, &n.Logger, load)
+	if err == nil {
+		err = replica.AwaitRoom(n.Living, &n.Logger, func() error { return n.Raft.StartShard(*start, func() raft.StateMachine { return data }) })
+	}
+	if errors.Is(err, context.Canceled) || err != nil && n.Options.EndsFor(id, err) {
+		return nil // the node stops
+	}
+	if err == nil {
+		n.Shards.Add(start.ShardID, data)
+	}
+	return err
+}
+
+func (n *Node) newProposer(shard uint64) func(func(uint64)) commit.Proposer {
+	return func(onLost func(uint64)) commit.Proposer { return n.Raft.NewProposer(shard, onLost) }
+}
+
+// InitialMembers returns the members that a shard's group was started with. One
+// that starts late must be given all of them: they are the first entries of its log, as they
+// are of the others' logs, and it would not follow later changes otherwise, or be a group
+// of its own. So a node that was removed meanwhile has a name that nobody else has.
+func InitialMembers(image *metafsm.Image, s *metafsm.Shard) []metafsm.Member {
+	out := make([]metafsm.Member, 0, len(s.Initial))
+	for _, r := range s.Initial {
+		m := metafsm.Member{Name: fmt.Sprintf("removed-%d", r.NodeID), ReplicaID: r.ReplicaID}
+		if b := image.Broker(r.NodeID); b != nil {
+			m.Name = b.Name
+		}
+		out = append(out, m)
+	}
+	return out
+}

@@ -1,0 +1,157 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"chronik/cluster/metafsm"
+)
+
+// methodTransfer asks a shard's leader to hand over.
+const methodTransfer = "cluster.transfer"
+
+type transferRequest struct {
+	Shard   uint64 `msgpack:"shard"`
+	Replica uint64 `msgpack:"replica"`
+}
+
+// LeaderOf returns the broker that leads a shard as far as this node knows.
+func (n *Node) LeaderOf(shardID uint64) (*metafsm.Broker, error) {
+	image := n.Image.Load()
+	s := image.Shard(shardID)
+	if s == nil {
+		return nil, fmt.Errorf("there is no shard %d", shardID)
+	}
+	if own, ok := s.Replica(n.ID()); ok {
+		leader := n.Raft.Leader(shardID, own.ReplicaID)
+		for _, r := range s.Replicas {
+			if broker := image.Broker(r.NodeID); r.ReplicaID == leader.LeaderID && broker != nil {
+				return broker, nil
+			}
+		}
+		// It may be cut off from a leader that others reach.
+		if l, ok := n.Leaders.Known(n.ID(), shardID, leader.Term); ok && image.Broker(l.NodeID) != nil {
+			return image.Broker(l.NodeID), nil
+		}
+	} else if l, ok := n.Leaders.Leader(shardID); ok {
+		if broker := image.Broker(l.NodeID); broker != nil {
+			return broker, nil
+		}
+	}
+	return nil, fmt.Errorf("no leader of shard %d is known", shardID)
+}
+
+// Transfer has a replica lead its shard, wherever that is led.
+func (n *Node) Transfer(ctx context.Context, shardID, replicaID uint64) error {
+	leader, err := n.LeaderOf(shardID)
+	if err != nil {
+		return err
+	}
+	if err := n.fitToLead(shardID, replicaID); err != nil {
+		return err
+	}
+	if leader.ID == n.ID() {
+		return n.Raft.TransferLeadership(ctx, shardID, replicaID)
+	}
+	return n.Call(ctx, leader.Name, methodTransfer, &transferRequest{Shard: shardID, Replica: replicaID}, nil)
+}
+
+// fitToLead refuses a replica that cannot serve all of its shard.
+func (n *Node) fitToLead(shardID, replicaID uint64) error {
+	s := n.Image.Load().Shard(shardID)
+	if s == nil {
+		return fmt.Errorf("there is no shard %d", shardID)
+	}
+	for _, r := range s.Replicas {
+		if r.ReplicaID == replicaID && n.IsOffline(shardID, r.NodeID) {
+			return fmt.Errorf("the replica of shard %d on node %d is damaged and cannot lead now", shardID, r.NodeID)
+		}
+	}
+	return nil
+}
+
+// answerTransfer hands a shard over that this node leads.
+func (n *Node) answerTransfer(ctx context.Context, _ string, req *transferRequest) (struct{}, error) {
+	if leader, err := n.LeaderOf(req.Shard); err != nil || leader.ID != n.ID() {
+		return struct{}{}, errors.Join(err, fmt.Errorf("it does not lead shard %d", req.Shard))
+	}
+	if err := n.fitToLead(req.Shard, req.Replica); err != nil {
+		return struct{}{}, err
+	}
+	return struct{}{}, n.Raft.TransferLeadership(ctx, req.Shard, req.Replica)
+}
+
+// ControllerID returns the broker id of the node that leads the metadata shard,
+// -1 if that is not known.
+func (n *Node) ControllerID() int32 {
+	leader, err := n.LeaderOf(MetaShard)
+	if err != nil {
+		return -1
+	}
+	return leader.ID
+}
+
+// Leaderless returns the local shards without a ready leader: those that elect one, and
+// those that have lost their majority, which is no reason to keep clients from the rest. One
+// whose replica here is being filled is served by others.
+func (n *Node) Leaderless() (electing, lost []uint64) {
+	image := n.Image.Load()
+	for _, id := range n.Shards.NotReady() {
+		if image != nil && image.Shard(id) != nil {
+			if r, _ := image.Shard(id).Replica(n.ID()); r.Role == metafsm.NonVoter {
+				continue
+			}
+		}
+		if image != nil && image.Shard(id) != nil && !n.HasMajority(image, image.Shard(id)) {
+			lost = append(lost, id)
+		} else {
+			electing = append(electing, id)
+		}
+	}
+	return electing, lost
+}
+
+// HasMajority tells if most of a shard's voters are on nodes that are not away, and still have
+// their replicas. Whose votes count the local replica knows better than the metadata, which
+// follow it.
+func (n *Node) HasMajority(image *metafsm.Image, s *metafsm.Shard) bool {
+	voters := n.Raft.Voters(s.ID)
+	if len(voters) == 0 {
+		voters = make(map[uint64]string)
+		for _, r := range s.Replicas {
+			if b := image.Broker(r.NodeID); r.Role != metafsm.NonVoter && b != nil {
+				voters[r.ReplicaID] = b.Name
+			}
+		}
+	}
+	live := 0
+	for id, name := range voters {
+		if b := image.BrokerByName(name); b != nil && !b.Fenced && !s.Forgotten(id) {
+			live++
+		}
+	}
+	return live > len(voters)/2
+}
+
+// WithoutThem says how to go on after the loss of a majority, as the end of a sentence.
+func (n *Node) WithoutThem() string {
+	return fmt.Sprintf("only if that can never be, stop node %d, run %s and start it again: what others had acknowledged and this node never got is lost",
+		n.ID(), recoverCommand(n.Dir.Path))
+}
+
+// recoverCommand returns the command line as a shell takes it.
+func recoverCommand(dir string) string {
+	if abs, err := filepath.Abs(dir); err == nil {
+		dir = abs
+	}
+	if strings.ContainsFunc(dir, func(r rune) bool { return !strings.ContainsRune(plainRunes, r) }) {
+		dir = "'" + strings.ReplaceAll(dir, "'", `'\''`) + "'"
+	}
+	return "chronik doctor recover-shard --all --data-dir " + dir
+}
+
+// plainRunes need no quotes.
+const plainRunes = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+,:=@"

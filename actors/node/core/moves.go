@@ -1,0 +1,83 @@
+package core
+
+import (
+	"context"
+	"fmt"
+
+	"chronik/cluster/metafsm"
+	"chronik/cluster/replica"
+)
+
+// moveRequest names a move.
+type moveRequest struct {
+	Partition uint64 `msgpack:"partition"`
+	NewID     uint64 `msgpack:"new_id"`
+}
+
+type pullRequest struct {
+	Partition uint64 `msgpack:"partition"`
+	Shard     uint64 `msgpack:"shard"`
+	From      int64  `msgpack:"from"`
+	MaxBytes  int    `msgpack:"max_bytes"`
+}
+
+type pullResponse struct {
+	replica.Chunk
+	Leads bool `msgpack:"leads"`
+}
+
+type sealResponse struct{ replica.Moved }
+
+// source is the old shard of a move, wherever it is.
+type source struct{ n *Node }
+
+// Pull implements mover.Source. A replica on this node saves the way to the
+// leader as long as it has more.
+func (s source) Pull(ctx context.Context, m *metafsm.Move, from int64, maxBytes int) (c replica.Chunk, byLeader bool, err error) {
+	req := pullRequest{Partition: m.Partition, Shard: m.From, From: from, MaxBytes: maxBytes}
+	if own, err := s.n.pull(&req); err == nil && (own.Leads || from >= 0 && own.End > from) {
+		return own.Chunk, own.Leads, nil
+	}
+	leader, err := s.n.LeaderOf(m.From)
+	if err != nil {
+		return c, false, err
+	}
+	if leader.ID == s.n.ID() {
+		return c, false, fmt.Errorf("shard %d is not ready", m.From)
+	}
+	var resp pullResponse
+	err = s.n.CallBulk(ctx, leader.Name, methodPull, &req, &resp)
+	return resp.Chunk, resp.Leads, err
+}
+
+// Seal implements mover.Source.
+func (s source) Seal(ctx context.Context, m *metafsm.Move) (replica.Moved, error) {
+	leader, err := s.n.LeaderOf(m.From)
+	if err != nil {
+		return replica.Moved{}, err
+	}
+	if leader.ID == s.n.ID() {
+		return s.n.Moving.Seal(ctx, m.Partition, m.NewID)
+	}
+	var resp sealResponse
+	err = s.n.CallBulk(ctx, leader.Name, methodSeal, &moveRequest{Partition: m.Partition, NewID: m.NewID}, &resp)
+	return resp.Moved, err
+}
+
+// pull returns records of a partition from the replica on this node.
+func (n *Node) pull(req *pullRequest) (*pullResponse, error) {
+	c, leads, err := n.Moving.Pull(req.Shard, req.Partition, req.From, req.MaxBytes)
+	if err != nil {
+		return nil, err
+	}
+	return &pullResponse{Chunk: c, Leads: leads}, nil
+}
+
+// seal seals a partition whose shard this node leads.
+func (n *Node) seal(ctx context.Context, _ string, req *moveRequest) (*sealResponse, error) {
+	moved, err := n.Moving.Seal(ctx, req.Partition, req.NewID)
+	if err != nil {
+		return nil, err
+	}
+	return &sealResponse{moved}, nil
+}

@@ -1,0 +1,103 @@
+package core
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"chronik/cluster/metafsm"
+)
+
+// ProducerIDs gives out ids from blocks that the metadata machine allocates. One block is
+// always fetched ahead: Java's producers wait for an id for ever, whatever their
+// delivery.timeout.ms, and the metadata may have lost their majority when they ask. Ids that
+// are not used up at a stop are never given out.
+type ProducerIDs struct {
+	n *Node
+
+	mu       sync.Mutex // guards what follows, for moments
+	blocks   []idBlock
+	fetching chan struct{} // closed once the block on its way is there; nil if none is
+}
+
+// idBlock are the ids from next on, before end.
+type idBlock struct{ next, end int64 }
+
+// begin begins to fetch the first block.
+func (p *ProducerIDs) begin(n *Node) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.n = n
+	p.refill()
+}
+
+// Next implements handlers.ProducerIDs.
+func (p *ProducerIDs) Next(ctx context.Context) (int64, error) {
+	for {
+		id, wait := p.take()
+		if wait == nil {
+			return id, nil
+		}
+		if err := p.n.Work.Await(ctx, wait); err != nil {
+			return 0, err
+		}
+	}
+}
+
+// take returns an id, or what to wait for.
+func (p *ProducerIDs) take() (id int64, wait <-chan struct{}) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.blocks) < 2 {
+		p.refill()
+	}
+	if len(p.blocks) == 0 {
+		return 0, p.fetching
+	}
+	first := &p.blocks[0]
+	id = first.next
+	if first.next++; first.next == first.end {
+		p.blocks = p.blocks[1:]
+	}
+	return id, nil
+}
+
+// refill fetches a block unless one is on its way. The caller holds mu.
+func (p *ProducerIDs) refill() {
+	if p.fetching != nil {
+		return
+	}
+	fetched := make(chan struct{})
+	p.fetching = fetched
+	p.n.Work.Go("producer ids", func() {
+		block, ok := p.fetch()
+		if !ok {
+			return // the node stops
+		}
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.blocks = append(p.blocks, block)
+		p.fetching = nil
+		close(fetched)
+	})
+}
+
+// idFetchPause is the time between two attempts to fetch a block.
+const idFetchPause = time.Second
+
+// fetch has a block allocated, as soon as the metadata have a leader.
+func (p *ProducerIDs) fetch() (idBlock, bool) {
+	for {
+		ctx, cancel := p.n.Work.Within(p.n.Living, askTimeout)
+		res, err := p.n.Propose(ctx, &metafsm.AllocateProducerIDs{
+			Broker: p.n.ID(), BootEpoch: p.n.BootEpoch, Count: metafsm.ProducerIDBlock,
+		})
+		cancel()
+		if err == nil && res.Count > 0 {
+			return idBlock{res.FirstID, res.FirstID + int64(res.Count)}, true
+		}
+		if p.n.Pause(p.n.Living, idFetchPause) != nil {
+			return idBlock{}, false
+		}
+	}
+}

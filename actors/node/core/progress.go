@@ -1,0 +1,179 @@
+package core
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"chronik/actors/health/doctor"
+	"chronik/actors/shards/mover"
+	"chronik/actors/shards/progress"
+	"chronik/cluster/metafsm"
+	"chronik/cluster/raft"
+)
+
+// methodProgress asks how far replicas follow, for all shards that the other node leads.
+const methodProgress = "cluster.progress"
+
+type progressResponse struct {
+	Shards []progress.Shard `msgpack:"shards"`
+	// Moves are those that go to these shards.
+	Moves []mover.Status `msgpack:"moves"`
+	// Fills are the snapshots that the node sends.
+	Fills []raft.SnapshotProgress `msgpack:"fills"`
+	// DiskFull tells that the node's disk is full, or nearly so.
+	DiskFull bool `msgpack:"disk_full"`
+}
+
+// Progress returns how far the replicas of a shard follow, if it is led here.
+func (n *Node) Progress(shardID uint64) (progress.Shard, bool) {
+	s := n.Image.Load().Shard(shardID)
+	if s == nil {
+		return progress.Shard{}, false
+	}
+	own, ok := s.Replica(n.ID())
+	if !ok {
+		return progress.Shard{}, false
+	}
+	leader := n.Raft.Leader(shardID, own.ReplicaID)
+	if !leader.IsLocal() {
+		return progress.Shard{}, false
+	}
+	last := n.Log.LastIndex(shardID, own.ReplicaID)
+	out := progress.Of(s, leader, last, n.Raft.Progress(shardID), n.Work.Now())
+	out.Divided = n.Divided.of(shardID)
+	return out, true
+}
+
+// Ask is Progress for any shard: its leader is asked.
+func (n *Node) Ask(ctx context.Context, shardID uint64) (progress.Shard, error) {
+	if s, ok := n.Progress(shardID); ok {
+		return s, nil
+	}
+	leader, err := n.LeaderOf(shardID)
+	if err != nil {
+		return progress.Shard{}, err
+	}
+	all, err := n.askProgress(ctx, leader.Name)
+	if err != nil {
+		return progress.Shard{}, err
+	}
+	for _, s := range all.Shards {
+		if s.ID == shardID {
+			return s, nil
+		}
+	}
+	return progress.Shard{}, fmt.Errorf("%s does not lead shard %d any more", leader.Name, shardID)
+}
+
+// askProgress asks another node about the shards that it leads.
+func (n *Node) askProgress(ctx context.Context, peer string) (resp progressResponse, err error) {
+	err = n.Call(ctx, peer, methodProgress, struct{}{}, &resp)
+	return resp, err
+}
+
+// ownProgress returns how far the replicas of all shards follow that this node
+// leads, how far the moves to them are, and the snapshots that it sends.
+func (n *Node) ownProgress() (resp progressResponse) {
+	image := n.Image.Load()
+	resp.DiskFull = n.DiskFull()
+	for _, s := range image.Shards() {
+		if p, ok := n.Progress(s.ID); ok {
+			resp.Shards = append(resp.Shards, p)
+		}
+	}
+	for _, m := range image.Moves() {
+		if st, ok := n.Moves.Of(m.NewID); ok {
+			if q, here := n.Shards.Hosted(m.To); here && q.Role.Load().Ready {
+				resp.Moves = append(resp.Moves, st)
+			}
+		}
+	}
+	resp.Fills = slices.DeleteFunc(n.Raft.Snapshots(), func(p raft.SnapshotProgress) bool { return !p.Outgoing })
+	return resp
+}
+
+// Known is what only the nodes that lead shards know.
+type Known struct {
+	Shards map[uint64]progress.Shard // by shard
+	Moves  map[uint64]mover.Status   // by the partition's new id
+	Fills  map[raft.Stored]raft.SnapshotProgress
+	Full   []int32 // nodes whose disk is full
+}
+
+// add takes over an answer. If two nodes claim a shard, the later term is right.
+func (k *Known) add(node int32, resp progressResponse) {
+	if resp.DiskFull {
+		k.Full = append(k.Full, node)
+	}
+	for _, s := range resp.Shards {
+		if s.Term >= k.Shards[s.ID].Term {
+			k.Shards[s.ID] = s
+		}
+	}
+	for _, m := range resp.Moves {
+		k.Moves[m.NewID] = m
+	}
+	for _, f := range resp.Fills {
+		k.Fills[raft.Stored{ShardID: f.ShardID, ReplicaID: f.ReplicaID}] = f
+	}
+}
+
+// Without says what the cluster would lack without a node, empty if nothing: of each of
+// its shards most of the other voters must hold everything. refused means that it cannot
+// come to that.
+func (k *Known) Without(image *metafsm.Image, node int32) (waiting, refused string) {
+	for _, s := range image.Shards() {
+		own, member := s.Replica(node)
+		if !member || own.Role == metafsm.NonVoter {
+			continue
+		}
+		led := k.Shards[s.ID]
+		others, whole := 0, 0
+		for _, r := range s.Replicas {
+			if r.NodeID == node || r.Role == metafsm.NonVoter {
+				continue
+			}
+			others++
+			if p, ok := led.Replica(r.ReplicaID); ok && p.InSync {
+				whole++
+			}
+		}
+		switch {
+		case others == 0 && s.NumPartitions() > 0:
+			return "", fmt.Sprintf("node %d had the only replica of shard %d, with %s: put back what is missing, or delete the topics and start it again",
+				node, s.ID, doctor.Partitions(s.NumPartitions()))
+		case others == 0: // with nothing in it
+		case whole <= others/2 && waiting == "":
+			waiting = fmt.Sprintf("of shard %d %d of the %d other voters hold everything", s.ID, whole, others)
+		}
+	}
+	return waiting, ""
+}
+
+// GatherProgress asks all live nodes about the shards that they lead. The notes name who did
+// not tell.
+func (n *Node) GatherProgress(ctx context.Context, image *metafsm.Image) (known Known, notes []string) {
+	notes = []string{}
+	known = Known{make(map[uint64]progress.Shard), make(map[uint64]mover.Status), make(map[raft.Stored]raft.SnapshotProgress), nil}
+	known.add(n.ID(), n.ownProgress())
+	var mu sync.Mutex // guards both while the others are asked
+	ctx, cancel := n.Work.Within(ctx, AnswerTimeout)
+	defer cancel()
+	brokers := image.Brokers()
+	n.Each("progress", len(brokers), func(i int) {
+		b := brokers[i]
+		if b.Fenced || b.ID == n.ID() {
+			return
+		}
+		resp, err := n.askProgress(ctx, b.Name)
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			notes = append(notes, fmt.Sprintf("node %d did not tell about the shards it leads: %v", b.ID, err))
+		}
+		known.add(b.ID, resp)
+	})
+	return known, notes
+}

@@ -1,0 +1,43 @@
+package core
+
+import (
+	"chronik/actors/shards/checkpointer"
+	"chronik/actors/shards/replicas"
+	"chronik/wal"
+)
+
+// A full disk ends no node. Nobody but its clients can make room if the disk is its own: they
+// have to be able to read, to commit and to delete. So it begins and goes on with what it
+// has, refuses records, and does later what needs room.
+
+// DiskFull tells if the node takes no records for lack of room. The log and the replicas may
+// lie on different disks: of the log's the free space is known, the other one is found full
+// by a checkpoint.
+func (n *Node) DiskFull() bool {
+	return n.Log.DiskState() == wal.DiskNearlyFull || n.starved.Load()
+}
+
+// lacksRoom tells if a shard that is led here takes no records: its entries have to fit on
+// this node's disk, and on those of a majority.
+func (n *Node) lacksRoom(shardID uint64) bool {
+	return n.DiskFull() || n.Raft.LacksRoom(shardID)
+}
+
+// RoomChanged has those ask DiskFull again who act by it.
+func (n *Node) RoomChanged() {
+	n.Checkpointer.Send(checkpointer.RoomChanged{})
+	n.Replicas.Send(replicas.RoomChanged{})
+}
+
+// starve is called on the checkpointer's turn.
+func (n *Node) starve(err error) {
+	if n.starved.Swap(err != nil) == (err != nil) {
+		return
+	}
+	if err != nil {
+		n.Logger.Warn().Err(err).Msg("the disk is full: checkpoints wait for room, the log keeps what they would hold")
+	} else {
+		n.Logger.Info().Msg("the disk has room for checkpoints again")
+	}
+	n.RoomChanged()
+}

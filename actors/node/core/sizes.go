@@ -1,0 +1,78 @@
+package core
+
+import (
+	"context"
+	"fmt"
+	"maps"
+
+	"chronik/cluster/metafsm"
+)
+
+// methodSizes asks how many bytes partitions have, for all shards that the other node leads.
+const methodSizes = "cluster.sizes"
+
+// sizesResponse holds bytes by partition id, or damagedSize, for all shards that a node
+// leads.
+type sizesResponse struct {
+	Sizes map[uint64]int64 `msgpack:"sizes"`
+}
+
+// damagedSize stands for the bytes of a partition whose files are damaged.
+const damagedSize = -1
+
+// ownSizes returns the bytes of all partitions whose shards this node leads.
+func (n *Node) ownSizes() map[uint64]int64 {
+	sizes := make(map[uint64]int64)
+	for _, s := range n.Image.Load().Shards() {
+		on, ok := n.Shards.Hosted(s.ID)
+		if !ok || !on.Role.Load().Ready {
+			continue
+		}
+		for id := range s.Partitions() {
+			l := on.Data.Log(id)
+			if l == nil {
+				continue
+			}
+			bytes, err := l.View().Bytes()
+			if err != nil {
+				bytes = damagedSize
+			}
+			sizes[id] = bytes
+		}
+	}
+	return sizes
+}
+
+// Sizes returns the bytes of the image's partitions, but for damaged ones. The error says
+// which node did not tell, or which shard nobody told about: its leadership moves. What is
+// planned without it would be wrong, and nothing to do would seem left.
+func (n *Node) Sizes(ctx context.Context, image *metafsm.Image) (map[uint64]int64, error) {
+	all := n.ownSizes()
+	for _, broker := range image.Brokers() {
+		if broker.Fenced || broker.ID == n.ID() {
+			continue
+		}
+		var resp sizesResponse
+		if err := n.CallBulk(ctx, broker.Name, methodSizes, struct{}{}, &resp); err != nil {
+			return nil, fmt.Errorf("node %d did not tell the sizes of its partitions: %w", broker.ID, err)
+		}
+		maps.Copy(all, resp.Sizes)
+	}
+	if shard, ok := untold(image, all); ok {
+		return nil, fmt.Errorf("shard %d: its leader has yet to tell the sizes of its partitions", shard)
+	}
+	maps.DeleteFunc(all, func(_ uint64, bytes int64) bool { return bytes == damagedSize })
+	return all, nil
+}
+
+// untold returns a shard that has a partition without a size.
+func untold(image *metafsm.Image, sizes map[uint64]int64) (shard uint64, ok bool) {
+	for _, t := range image.SortedTopics() {
+		for _, p := range t.Partitions {
+			if _, told := sizes[p.ID]; !told {
+				return p.Shard, true
+			}
+		}
+	}
+	return 0, false
+}

@@ -1,0 +1,168 @@
+package datadir
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+
+	"chronik/actors/control/formation"
+	"chronik/wal"
+	"chronik/wal/vfs"
+)
+
+// dataFormat is the version of the data directory's layout.
+const dataFormat = 1
+
+// Identity is who a node is, for as long as its data directory lives. It is
+// kept in node.json.
+type Identity struct {
+	Format int `json:"format"`
+	// ClusterID is empty until the node has formed or joined a cluster.
+	ClusterID string `json:"cluster_id"`
+	// Name is the node's logical name in Raft memberships.
+	Name string `json:"node_name"`
+	// NodeID is the broker id, 0 until the cluster has given one.
+	NodeID int32 `json:"node_id"`
+	// MetaReplica is the id of the node's replica of the metadata shard.
+	MetaReplica uint64 `json:"meta_replica"`
+	// Founders are the initial members of the metadata shard, if this node is
+	// one of them; a node that joined later has none.
+	Founders []Member `json:"founders,omitempty"`
+	// Left is a cluster that never came to life and that the node has left. What it has
+	// stored for it is removed before anything else, and then this is empty.
+	Left string `json:"left,omitempty"`
+	// Log is the mark of the write-ahead log, zero until there is one. Versions that have
+	// no marks leave it out.
+	Log *wal.Mark `json:"log,omitempty"`
+	// Lost says what the node was found to have forgotten.
+	Lost string `json:"lost,omitempty"`
+	// Unsound is a replica whose files could not be loaded.
+	Unsound *Unsound `json:"unsound,omitempty"`
+	// Former is the member whose place this node takes.
+	Former *Former `json:"former,omitempty"`
+	// Released tells that this node gave up its votes when it stopped, and with them its share
+	// of leaders.
+	Released bool `json:"released,omitempty"`
+	// Boots is the boot epoch: it grows with every start, also if the disk was
+	// lost meanwhile, because it is not below the time of day in milliseconds.
+	Boots uint64 `json:"boots"`
+}
+
+// Member is an initial member of the metadata shard.
+type Member struct {
+	Name      string `json:"name"`
+	ReplicaID uint64 `json:"replica_id"`
+}
+
+// Former is the member whose place a node takes.
+type Former struct {
+	ClusterID string `json:"cluster_id"`
+	Name      string `json:"node_name"` // empty for one that the node does not know
+}
+
+// loadIdentity reads the node's identity, or makes one for an empty directory,
+// and counts this start.
+func (d *Dir) loadIdentity() error {
+	path := d.Join(IdentityFile)
+	raw, err := readFile(d.FS, path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		names, err := d.FS.List(d.Path)
+		if err != nil {
+			return err
+		}
+		for _, n := range names {
+			if n != lockFile && n != SecureDir && n != IdentityFile+".tmp" && !isForeign(n) {
+				return fmt.Errorf("%s holds %s but no %s: it is not a chronik data directory, or has lost that file: put it back, or start with an empty directory if other nodes have copies", d.Path, n, IdentityFile)
+			}
+		}
+		d.id = d.newIdentity()
+	case err != nil:
+		return err
+	default:
+		if d.id, err = decodeIdentity(path, raw); err != nil {
+			return err
+		}
+	}
+	d.LastBoot = d.id.Boots
+	if _, err := d.FS.Stat(path + ".tmp"); err == nil {
+		d.LastBoot = math.MaxUint64 // for lack of room a later one may not have been noted
+	}
+	d.id.Boots = max(d.id.Boots+1, uint64(max(0, d.Now.UnixMilli())))
+	return d.Save(IdentityFile, &d.id)
+}
+
+func decodeIdentity(path string, raw []byte) (id Identity, err error) {
+	if err := json.Unmarshal(raw, &id); err != nil {
+		return id, fmt.Errorf("%s: %w", path, err)
+	}
+	if id.Format > dataFormat {
+		return id, &FormatError{Path: path, Format: id.Format, Knows: dataFormat}
+	}
+	if id.Format < 1 || id.Name == "" || (id.ClusterID == "") != (id.MetaReplica == 0) {
+		return id, fmt.Errorf("%s: incomplete", path)
+	}
+	return id, nil
+}
+
+func (d *Dir) newIdentity() Identity {
+	var name [6]byte
+	d.Random(name[:])
+	return Identity{Format: dataFormat, Name: "n" + hex.EncodeToString(name[:]), Log: new(wal.Mark)}
+}
+
+// Place returns the node's in its cluster, nil if it has none.
+func (id *Identity) Place() *formation.Membership {
+	if id.ClusterID == "" {
+		return nil
+	}
+	m := &formation.Membership{ClusterID: id.ClusterID, NodeID: id.NodeID, MetaReplica: id.MetaReplica}
+	for _, f := range id.Founders {
+		m.Founders = append(m.Founders, formation.Founder(f))
+	}
+	return m
+}
+
+// Identity returns what node.json says now.
+func (d *Dir) Identity() Identity {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.id
+}
+
+// Keep changes node.json durably.
+func (d *Dir) Keep(change func(id *Identity)) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	id := d.id
+	change(&id)
+	if err := d.Save(IdentityFile, &id); err != nil {
+		return err
+	}
+	d.id = id
+	return nil
+}
+
+// Leave makes the node a new one, which may take the place of a member. Its next start removes
+// what it has stored. It takes a new name, so that a name is in one cluster for ever: others
+// rely on that, however old their news are.
+func (d *Dir) Leave(former *Former) error {
+	return d.Keep(func(id *Identity) {
+		left := id.ClusterID
+		*id = d.newIdentity()
+		id.Left, id.Former = left, former
+	})
+}
+
+// goesOnWithout tells if node.json could not be replaced for lack of room, and the node can do
+// with the one that is there.
+func (d *Dir) goesOnWithout(err error) bool {
+	if !vfs.IsFull(err) || d.Identity().ClusterID == "" {
+		return false
+	}
+	d.Logger.Warn().Err(err).Str("file", IdentityFile).Msg("the disk is full: the node goes on with the file as it was")
+	return true
+}

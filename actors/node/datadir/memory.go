@@ -1,0 +1,126 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"chronik/cluster/raft"
+	"chronik/cluster/replica"
+	"chronik/wal"
+	"chronik/wal/checkpoint"
+	"chronik/wal/vfs"
+)
+
+// A member of a cluster must remember how it has voted and what it has acknowledged. Its
+// log does; node.json names the log, so that a node can tell before anything votes if the
+// two still belong together.
+
+// foreignLog ends a start on the log of another node. That one may need it.
+type foreignLog struct{ dir string }
+
+func (e *foreignLog) Error() string {
+	return fmt.Sprintf("%s is the write-ahead log of another node: put back the one that belongs to %s, or move this one away", e.dir, IdentityFile)
+}
+
+// LostMemory says which part of what a node must remember is gone from its data directory,
+// empty if none is. It changes nothing there. readMark is [wal.ReadMark].
+func (d *Dir) LostMemory(readMark func(vfs.FS, string) (wal.Mark, error)) (string, error) {
+	fsys, dir, id := d.FS, d.Path, d.Identity()
+	switch {
+	case id.ClusterID == "":
+		return "", nil // it has promised nothing yet
+	case id.Lost != "":
+		return id.Lost, nil
+	case id.Unsound.remains(fsys, dir):
+		return id.Unsound.What, nil
+	case id.Log != nil && *id.Log == (wal.Mark{}):
+		return "", nil // no replica of it has ever run
+	}
+	path := filepath.Join(dir, LogDir)
+	now, err := readMark(fsys, path)
+	if _, damaged := errors.AsType[*wal.CorruptionError](err); damaged {
+		return err.Error(), nil
+	}
+	if err != nil {
+		return "", fmt.Errorf("write-ahead log: %w", err)
+	}
+	if id.Log == nil { // written by a version without marks
+		if now != (wal.Mark{}) {
+			return "", nil
+		}
+		ran, err := hasReplicas(fsys, dir)
+		if err != nil || !ran && id.NodeID == 0 {
+			return "", err
+		}
+	}
+	switch {
+	case now == (wal.Mark{}):
+		return "its write-ahead log is gone: " + path + " is empty", nil
+	case now.Store != id.Log.Store:
+		return "", &StorageError{&foreignLog{path}}
+	case now.File < id.Log.File:
+		return "its write-ahead log is an older copy: the newest files are missing in " + path, nil
+	}
+	return "", nil
+}
+
+// hasReplicas tells if a directory has files of shards.
+func hasReplicas(fsys vfs.FS, dir string) (bool, error) {
+	names, err := fsys.List(filepath.Join(dir, replicasDir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	for _, n := range names {
+		if !isForeign(n) {
+			return true, err
+		}
+	}
+	return false, err
+}
+
+// MarkLog notes in node.json which log the node has from now on. Until it is durable no
+// replica may run.
+func (d *Dir) MarkLog(mark wal.Mark) error {
+	before := d.Identity().Log
+	err := d.Keep(func(id *Identity) {
+		id.Log, id.Unsound = &mark, nil // what was missing has been put back, or the node would not be here
+	})
+	if (before == nil || before.Store == mark.Store) && d.goesOnWithout(err) {
+		return nil // an older mark tells the same log apart from others
+	}
+	return err
+}
+
+// A checkpoint can be damaged or missing though the log has all that the node must remember. What
+// the checkpoint held is nowhere else on this node, so the node starts anew, as without its log,
+// if others may have copies.
+
+// Unsound is a replica whose files could not be loaded.
+type Unsound struct {
+	Shard   uint64 `json:"shard"`
+	Replica uint64 `json:"replica"`
+	// Checkpoint is the index of the newest one that could be read, 0 if there was none.
+	Checkpoint uint64 `json:"checkpoint"`
+	What       string `json:"what"`
+}
+
+// remains tells if nobody has put back what is missing.
+func (u *Unsound) remains(fsys vfs.FS, dir string) bool {
+	return u != nil && newestCheckpoint(fsys, dir, u.Shard, u.Replica) <= u.Checkpoint
+}
+
+// newestCheckpoint returns the index of a replica's newest checkpoint, 0 if none can be read.
+func newestCheckpoint(fsys vfs.FS, dir string, shardID, replicaID uint64) uint64 {
+	_, image, err := checkpoint.Open(fsys, filepath.Join(replica.Dir(filepath.Join(dir, replicasDir), shardID, replicaID), "checkpoint"))
+	if err != nil {
+		return 0
+	}
+	return image.Index
+}
+
+// Unsound describes a replica whose files could not be loaded.
+func (d *Dir) Unsound(id raft.Stored, err error) *Unsound {
+	return &Unsound{Shard: id.ShardID, Replica: id.ReplicaID, Checkpoint: newestCheckpoint(d.FS, d.Path, id.ShardID, id.ReplicaID), What: err.Error()}
+}

@@ -1,0 +1,63 @@
+package datadir
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"chronik/wal/vfs"
+)
+
+// pendingFile says which shards the next start recovers from local replicas. The
+// metadata give the new replica ids, so that all nodes agree on them and of two
+// survivors only one is taken; hence it is the node's start that does it.
+const pendingFile = "recover.json"
+
+// pending is the content of the file.
+type pending struct {
+	Format int              `json:"format"`
+	Shards []PendingReplica `json:"shards"`
+}
+
+// PendingReplica is a replica from which its shard is to be recovered.
+type PendingReplica struct {
+	Shard   uint64 `json:"shard"`
+	Replica uint64 `json:"replica"` // whose data the shard goes on with
+}
+
+const pendingFormat = 1
+
+func loadPending(fsys vfs.FS, dir string) (pending, error) {
+	p := pending{Format: pendingFormat}
+	path := filepath.Join(dir, pendingFile)
+	raw, err := readFile(fsys, path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return p, nil
+	}
+	if err != nil {
+		return p, err
+	}
+	if err := json.Unmarshal(raw, &p); err != nil {
+		return p, fmt.Errorf("%s: %w", path, err)
+	}
+	if p.Format > pendingFormat {
+		return p, &FormatError{Path: path, Format: p.Format, Knows: pendingFormat}
+	}
+	return p, nil
+}
+
+// Pending returns the shards that this start has to recover.
+func (d *Dir) Pending() ([]PendingReplica, error) {
+	p, err := loadPending(d.FS, d.Path)
+	return p.Shards, err
+}
+
+// Recovered notes that nothing is pending any more.
+func (d *Dir) Recovered() error {
+	if err := d.FS.Remove(d.Join(pendingFile)); err != nil {
+		return err
+	}
+	return d.FS.SyncDir(d.Path)
+}

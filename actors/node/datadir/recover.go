@@ -1,0 +1,232 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/rs/zerolog"
+
+	"chronik/cluster/metafsm"
+	"chronik/cluster/replica"
+	"chronik/wal/vfs"
+)
+
+// RecoverOptions say what is to be recovered after the loss of a majority (R20).
+type RecoverOptions struct {
+	FS      vfs.FS
+	DataDir string // of a stopped node that survived
+	// Shards are the shards to recover. Empty means all that have lost their
+	// majority and of which this node has the longest replica.
+	Shards []uint64
+	// Survivors are the surveys of all other nodes that survived.
+	Survivors []*Survey
+	// Force takes a replica although a survivor has a longer one.
+	Force  bool
+	DryRun bool
+	Logger zerolog.Logger
+}
+
+// Recovery tells what was or would be recovered.
+type Recovery struct {
+	ClusterID string           `json:"cluster_id"`
+	Node      int32            `json:"node"`
+	DryRun    bool             `json:"dry_run"`
+	Shards    []RecoveredShard `json:"shards"`
+	// Skipped says why other shards are not recovered here.
+	Skipped []string `json:"skipped"`
+}
+
+// RecoveredShard is a shard that goes on with the replica of this node alone.
+type RecoveredShard struct {
+	Shard     uint64   `json:"shard"`
+	Kind      string   `json:"kind"`
+	Replica   uint64   `json:"replica"` // before
+	LastTerm  uint64   `json:"last_term"`
+	LastIndex uint64   `json:"last_index"`
+	Topics    []string `json:"topics"` // with partitions in it
+	// Loss says in words what may be lost, and what may be there that was never
+	// acknowledged.
+	Loss []string `json:"loss"`
+}
+
+// RecoverShards makes the node's replicas of shards that lost their majority for
+// good the first members of new memberships under new replica ids. The metadata
+// shard is rewritten at once; any other at the node's next start, when the
+// metadata give its new id. The lost nodes must never run again. Errors are
+// sentences; nothing was changed if there is one before the rewrite began, and
+// the call can be repeated at any time.
+func RecoverShards(opts RecoverOptions) (*Recovery, error) {
+	s, err := openStopped(opts.FS, opts.DataDir, opts.Logger)
+	if err != nil {
+		return nil, err
+	}
+	out, err := s.recover(&opts)
+	return out, errors.Join(err, s.close())
+}
+
+func (s *stopped) recover(opts *RecoverOptions) (*Recovery, error) {
+	own, err := s.survey()
+	if err != nil {
+		return nil, err
+	}
+	survivors := []int32{own.Node}
+	for _, o := range opts.Survivors {
+		if o.ClusterID != own.ClusterID {
+			return nil, fmt.Errorf("node %d (%s) is of cluster %s, this one of %s", o.Node, o.Name, o.ClusterID, own.ClusterID)
+		}
+		if o.Name != own.Name {
+			survivors = append(survivors, o.Node)
+		}
+	}
+	out := &Recovery{ClusterID: own.ClusterID, Node: own.Node, DryRun: opts.DryRun, Shards: []RecoveredShard{}, Skipped: []string{}}
+	ids := opts.Shards
+	if len(ids) == 0 {
+		for _, sh := range s.image.Shards() {
+			ids = append(ids, sh.ID)
+		}
+	}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+		switch r, why := s.candidate(id, own, survivors, opts); {
+		case why == "":
+			out.Shards = append(out.Shards, s.describe(id, r, survivors))
+		case len(opts.Shards) > 0:
+			return nil, fmt.Errorf("shard %d: %s", id, why)
+		default:
+			out.Skipped = append(out.Skipped, fmt.Sprintf("shard %d: %s", id, why))
+		}
+	}
+	if opts.DryRun {
+		return out, nil
+	}
+	return out, s.commit(out, survivors)
+}
+
+// candidate returns the node's replica of a shard, or why it is not to be
+// recovered.
+func (s *stopped) candidate(id uint64, own *Survey, survivors []int32, opts *RecoverOptions) (r *SurveyedReplica, why string) {
+	sh := s.image.Shard(id)
+	if sh == nil {
+		return nil, "there is none by the metadata on this node"
+	}
+	if r = own.replica(id); r == nil {
+		return nil, "this node has no replica of it"
+	}
+	if r.Damage != "" {
+		return nil, "this node's replica is damaged: " + r.Damage
+	}
+	voters, lost := voters(sh, survivors)
+	if voters-len(lost) > voters/2 {
+		return nil, fmt.Sprintf("%d of its %d voters survived, which is a majority: it goes on by itself once they run", voters-len(lost), voters)
+	}
+	for _, o := range opts.Survivors {
+		other := o.replica(id)
+		if other == nil || other.Damage != "" || o.Name == own.Name || opts.Force {
+			continue
+		}
+		if r.behind(other) {
+			return nil, fmt.Sprintf("node %d (%s) has more: its replica ends at term %d, index %d, the one here at term %d, index %d; recover it there, or use --force to lose the rest",
+				o.Node, o.Name, other.LastTerm, other.LastIndex, r.LastTerm, r.LastIndex)
+		}
+		if !other.behind(r) && o.Node < own.Node {
+			return nil, fmt.Sprintf("node %d (%s) has as much and the lower id; recover it there, or use --force", o.Node, o.Name)
+		}
+	}
+	return r, ""
+}
+
+// voters counts a shard's voters and returns those on nodes that did not survive.
+func voters(sh *metafsm.Shard, survivors []int32) (n int, lost []int32) {
+	for _, r := range sh.Replicas {
+		if r.Role == metafsm.NonVoter {
+			continue
+		}
+		n++
+		if !slices.Contains(survivors, r.NodeID) {
+			lost = append(lost, r.NodeID)
+		}
+	}
+	return n, lost
+}
+
+// describe says what it means to go on with a replica.
+func (s *stopped) describe(id uint64, r *SurveyedReplica, survivors []int32) RecoveredShard {
+	sh := s.image.Shard(id)
+	out := RecoveredShard{
+		Shard: id, Kind: r.Kind, Replica: r.Replica, LastTerm: r.LastTerm, LastIndex: r.LastIndex, Topics: []string{}, Loss: []string{},
+	}
+	for p := range sh.Partitions() {
+		if t, _, ok := s.image.Partition(p); ok && !slices.Contains(out.Topics, t.Name) {
+			out.Topics = append(out.Topics, t.Name)
+		}
+	}
+	slices.Sort(out.Topics)
+	what := "records"
+	if sh.Kind == metafsm.Meta {
+		what = "changes of topics, nodes and shards"
+	}
+	_, lost := voters(sh, survivors)
+	names := make([]string, 0, len(lost))
+	for _, n := range lost {
+		names = append(names, fmt.Sprint(n))
+	}
+	out.Loss = append(out.Loss, fmt.Sprintf("%s that were acknowledged by the lost nodes (%s) and had not reached this one, behind term %d, index %d, are lost",
+		what, strings.Join(names, ", "), r.LastTerm, r.LastIndex))
+	if r.Committed < r.LastIndex {
+		out.Loss = append(out.Loss, fmt.Sprintf("entries %d to %d were not known here to be committed; they are kept, so %s may appear that were never acknowledged",
+			r.Committed+1, r.LastIndex, what))
+	}
+	return out
+}
+
+// commit has the next start recover the shards, and rewrites the metadata.
+func (s *stopped) commit(out *Recovery, survivors []int32) error {
+	p, err := loadPending(s.fsys, s.dir)
+	if err != nil {
+		return err
+	}
+	meta := false
+	for _, r := range out.Shards {
+		if r.Shard == MetaShard {
+			meta = true
+			continue
+		}
+		p.Shards = slices.DeleteFunc(p.Shards, func(o PendingReplica) bool { return o.Shard == r.Shard })
+		p.Shards = append(p.Shards, PendingReplica{Shard: r.Shard, Replica: r.Replica})
+	}
+	if len(p.Shards) > 0 {
+		if err := saveJSON(s.fsys, s.dir, pendingFile, p); err != nil {
+			return err
+		}
+	}
+	if !meta {
+		return nil
+	}
+	return s.rewriteMeta(survivors)
+}
+
+// rewriteMeta makes this node the only voter of the metadata, in which the lost
+// nodes are away: they get nothing before they are removed. The node's identity
+// names the new replica last: until then nothing has changed for the node.
+func (s *stopped) rewriteMeta(survivors []int32) error {
+	sh := s.image.Shard(MetaShard)
+	cmd := &metafsm.RecoverShard{Shard: MetaShard, Nodes: []int32{s.nodeID()}, Raise: metafsm.RecoverRaise, From: s.id.MetaReplica}
+	res := metafsm.Decide(s.image, cmd)
+	if !res.OK() {
+		return fmt.Errorf("shard %d: %s", sh.ID, res.Message)
+	}
+	changes := []metafsm.Command{cmd}
+	for _, b := range s.image.Brokers() {
+		if !slices.Contains(survivors, b.ID) {
+			changes = append(changes, &metafsm.FenceBroker{ID: b.ID, BootEpoch: b.BootEpoch, Fenced: true})
+		}
+	}
+	r := replica.Rescue{Node: s.id.Name, From: s.id.MetaReplica, To: res.ReplicaID}
+	if _, err := replica.RescueMeta(s.wal, s.metaOptions(), r, changes...); err != nil {
+		return err
+	}
+	id := s.id
+	id.NodeID, id.MetaReplica, id.Founders = s.nodeID(), res.ReplicaID, nil
+	return saveJSON(s.fsys, s.dir, IdentityFile, &id)
+}

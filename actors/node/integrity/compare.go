@@ -1,0 +1,284 @@
+package integrity
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"chronik/actors/health/admin"
+	"chronik/actors/node/core"
+	"chronik/actors/shards/repair"
+	"chronik/cluster/metafsm"
+	"chronik/protocol/batch"
+	"chronik/wal/partlog"
+)
+
+// methodSums asks another node for a checksum over a run of a partition's
+// batches.
+const methodSums = "replica.sums"
+
+const (
+	// sumBytes is how much of a partition one checksum covers, about.
+	sumBytes = 16 << 20
+	// compareTime is how long one request for a comparison goes on.
+	compareTime = 4 * time.Second
+)
+
+type sumsRequest struct {
+	Shard     uint64 `msgpack:"shard"`
+	Partition uint64 `msgpack:"partition"`
+	From      int64  `msgpack:"from"`
+	To        int64  `msgpack:"to"`    // 0: only the bounds
+	Bytes     int64  `msgpack:"bytes"` // end after about that many; 0: at To
+}
+
+type sumsResponse struct {
+	LogStart int64  `msgpack:"log_start"`
+	CleanEnd int64  `msgpack:"clean_end"` // below it records may be missing that others still have
+	End      int64  `msgpack:"end"`
+	Next     int64  `msgpack:"next"` // the checksum covers [From, Next)
+	Sum      uint64 `msgpack:"sum"`
+	Thinned  int64  `msgpack:"thinned"` // end of the last batch that has come from a compacted log; 0: none
+	Problem  string `msgpack:"problem"` // why there is none
+}
+
+// sums answers with a checksum over the batches whose base offsets lie in the
+// range, or as many of them as were asked for. It reads like a consumer: a batch
+// whose CRC is wrong is a problem.
+func (k *Keeper) sums(req *sumsRequest) (*sumsResponse, error) {
+	l := k.logOf(repair.Target{Shard: req.Shard, Partition: req.Partition})
+	if l == nil {
+		return nil, errors.New("it does not have the partition")
+	}
+	return sumsOf(l.View(), req)
+}
+
+func sumsOf(v *partlog.View, req *sumsRequest) (*sumsResponse, error) {
+	resp := &sumsResponse{LogStart: v.LogStart(), CleanEnd: v.CleanEnd(), End: v.HighWatermark(), Next: req.From}
+	if req.To == 0 {
+		return resp, nil
+	}
+	if req.From < v.LogStart() || req.To > v.HighWatermark() || req.From > req.To {
+		return nil, fmt.Errorf("it has [%d, %d), asked for is [%d, %d)", v.LogStart(), v.HighWatermark(), req.From, req.To)
+	}
+	if err := sumInto(resp, v, req); err != nil {
+		resp.Problem = err.Error()
+	}
+	return resp, nil
+}
+
+func sumInto(resp *sumsResponse, v *partlog.View, req *sumsRequest) error {
+	h := xxhash.New()
+	var r partlog.Read
+	defer r.Release()
+	for bytes := int64(0); resp.Next < req.To && (req.Bytes == 0 || bytes < req.Bytes); {
+		if err := v.Read(&r, resp.Next, recordsBytes, true, req.To); err != nil {
+			return err
+		}
+		if r.Bytes == 0 {
+			resp.Next = req.To // what is left was compacted away
+			break
+		}
+		for _, buf := range r.Bufs {
+			for len(buf) > 0 {
+				b, rest, err := batch.Next(buf)
+				if err != nil {
+					return err
+				}
+				if !b.VerifyCRC() {
+					return fmt.Errorf("the batch at offset %d has a wrong CRC in memory", b.BaseOffset())
+				}
+				if b.BaseOffset() >= req.From {
+					h.Write(b) //nolint:errcheck // it never fails
+				}
+				if b.Thinned() {
+					resp.Thinned = b.NextOffset()
+				}
+				resp.Next, buf = b.NextOffset(), rest
+			}
+		}
+		bytes += int64(r.Bytes)
+	}
+	resp.Sum = h.Sum64()
+	return nil
+}
+
+// Topics lists the topics with their numbers of partitions.
+func (k *Keeper) Topics(context.Context) ([]admin.Topic, error) {
+	image, err := k.Served()
+	if err != nil {
+		return nil, err
+	}
+	out := []admin.Topic{}
+	for t := range image.Topics() {
+		out = append(out, admin.Topic{Name: t.Name, Partitions: len(t.Partitions)})
+	}
+	slices.SortFunc(out, func(a, b admin.Topic) int { return cmp.Compare(a.Name, b.Name) })
+	return out, nil
+}
+
+// Compare compares what the replicas of a partition hold, up to the smallest end
+// that is applied on all of them.
+func (k *Keeper) Compare(ctx context.Context, q admin.CompareQuery) (*admin.Comparison, error) {
+	image, err := k.Served()
+	if err != nil {
+		return nil, err
+	}
+	t := image.Topic(q.Topic)
+	if t == nil || q.Partition < 0 || int(q.Partition) >= len(t.Partitions) {
+		return nil, admin.Refuse("there is no partition %d of topic %q", q.Partition, q.Topic)
+	}
+	s := image.Shard(t.Partitions[q.Partition].Shard)
+	if s == nil {
+		return nil, errors.New("the partition has no shard yet")
+	}
+	c := &comparing{ask: k.askSums, all: k.Each, shard: s.ID, partition: t.Partitions[q.Partition].ID, out: &admin.Comparison{
+		Topic: t.Name, Partition: q.Partition, Replicas: []admin.ComparedReplica{}, Differences: []admin.Difference{},
+	}}
+	var nodes []*metafsm.Broker
+	for _, r := range s.Replicas {
+		if n := image.Broker(r.NodeID); n != nil {
+			nodes = append(nodes, n)
+		}
+	}
+	c.bounds(ctx, q, nodes)
+	for end := k.Work.Now().Add(compareTime); c.out.To < c.out.End && k.Work.Now().Before(end) && ctx.Err() == nil; {
+		if !c.step(ctx) {
+			break
+		}
+	}
+	c.out.Done = c.out.To >= c.out.End
+	return c.out, ctx.Err()
+}
+
+// askSums has a node, which may be this one, answer with [Keeper.sums].
+func (k *Keeper) askSums(ctx context.Context, n *metafsm.Broker, req sumsRequest) (*sumsResponse, error) {
+	if n.ID == k.ID() {
+		return k.sums(&req)
+	}
+	ctx, cancel := k.Work.Within(ctx, core.CallTimeout)
+	defer cancel()
+	resp := new(sumsResponse)
+	return resp, k.Call(ctx, n.Name, methodSums, &req, resp)
+}
+
+// comparing is one request for a comparison.
+type comparing struct {
+	ask       func(context.Context, *metafsm.Broker, sumsRequest) (*sumsResponse, error)
+	all       func(name string, count int, do func(i int)) // at the same time
+	shard     uint64
+	partition uint64
+	nodes     []*metafsm.Broker // that take part
+	out       *admin.Comparison
+}
+
+// each asks all nodes given at the same time.
+func (c *comparing) each(ctx context.Context, nodes []*metafsm.Broker, req sumsRequest) ([]*sumsResponse, []error) {
+	req.Shard, req.Partition = c.shard, c.partition
+	resps, errs := make([]*sumsResponse, len(nodes)), make([]error, len(nodes))
+	c.all("compare", len(nodes), func(i int) { resps[i], errs[i] = c.ask(ctx, nodes[i], req) })
+	return resps, errs
+}
+
+// bounds finds out who takes part and what can be compared. Below the clean end
+// of any replica the others may have records that it has compacted away.
+func (c *comparing) bounds(ctx context.Context, q admin.CompareQuery, nodes []*metafsm.Broker) {
+	resps, errs := c.each(ctx, nodes, sumsRequest{})
+	from, end := q.From, int64(-1)
+	for i, n := range nodes {
+		r := admin.ComparedReplica{Node: n.ID}
+		if errs[i] != nil {
+			r.Error = errs[i].Error()
+		} else {
+			x := resps[i]
+			r.LogStart, r.End = &x.LogStart, &x.End
+			if start := max(x.LogStart, x.CleanEnd); start > from {
+				from = start
+				c.out.Compacted = c.out.Compacted || x.CleanEnd > x.LogStart
+			}
+			if end < 0 || x.End < end {
+				end = x.End
+			}
+			c.nodes = append(c.nodes, n)
+		}
+		c.out.Replicas = append(c.out.Replicas, r)
+	}
+	if q.To > 0 {
+		end = min(end, q.To)
+	}
+	c.out.From, c.out.To, c.out.End = from, from, max(from, end)
+}
+
+// step compares the next run of offsets; false if nobody can say where it ends.
+func (c *comparing) step(ctx context.Context) bool {
+	next, problems := int64(-1), make(map[int32]string)
+	for _, n := range c.nodes {
+		resps, errs := c.each(ctx, []*metafsm.Broker{n}, sumsRequest{From: c.out.To, To: c.out.End, Bytes: sumBytes})
+		if errs[0] == nil && resps[0].Problem == "" {
+			next = resps[0].Next
+			break
+		}
+		if errs[0] == nil {
+			problems[n.ID] = resps[0].Problem // it may be mended before it is asked again
+		}
+	}
+	if next < 0 {
+		next = c.out.End // all have problems, which are told
+	}
+	resps, errs := c.each(ctx, c.nodes, sumsRequest{From: c.out.To, To: next})
+	sums, thinned := make(map[uint64][]int32), int64(0)
+	for i, n := range c.nodes {
+		switch {
+		case problems[n.ID] != "":
+		case errs[i] != nil:
+			problems[n.ID] = errs[i].Error()
+		case resps[i].Problem != "":
+			problems[n.ID] = resps[i].Problem
+		default:
+			sums[resps[i].Sum] = append(sums[resps[i].Sum], n.ID)
+			thinned = max(thinned, resps[i].Thinned)
+		}
+	}
+	if len(sums) > 1 && thinned > c.out.To {
+		// A replica was filled from a compacted one: up to there others may have more.
+		c.out.Compacted, next = true, min(thinned, c.out.End)
+		clear(sums)
+	}
+	if len(sums) > 1 || len(problems) > 0 {
+		c.out.Differences = append(c.out.Differences, difference(c.out.To, next, sums, problems))
+	}
+	c.out.To = next
+	return ctx.Err() == nil
+}
+
+// difference describes a run of offsets. Who differs is who is not with most of
+// the others; if nobody is, all do.
+func difference(from, to int64, sums map[uint64][]int32, problems map[int32]string) admin.Difference {
+	d := admin.Difference{From: from, To: to, Nodes: []int32{}, Problems: []string{}}
+	most, tie := 0, false
+	for _, nodes := range sums {
+		switch {
+		case len(nodes) > most:
+			most, tie = len(nodes), false
+		case len(nodes) == most:
+			tie = true
+		}
+	}
+	for _, nodes := range sums {
+		if tie || len(nodes) < most {
+			d.Nodes = append(d.Nodes, nodes...)
+		}
+	}
+	for node, problem := range problems {
+		d.Nodes = append(d.Nodes, node)
+		d.Problems = append(d.Problems, fmt.Sprintf("node %d: %s", node, problem))
+	}
+	slices.Sort(d.Nodes)
+	slices.Sort(d.Problems)
+	return d
+}

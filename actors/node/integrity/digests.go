@@ -1,0 +1,146 @@
+package integrity
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"chronik/actors/node/core"
+	"chronik/actors/shards/repair"
+	"chronik/cluster/metafsm"
+	"chronik/cluster/replica"
+)
+
+const (
+	// methodDigests asks for the digests that a replica keeps of its state.
+	methodDigests = "replica.digests"
+	// methodDiverged tells a replica that a majority of the others has another
+	// state.
+	methodDiverged = "replica.diverged"
+)
+
+type digestsRequest struct {
+	Shard uint64 `msgpack:"shard"`
+}
+
+type digestsResponse struct {
+	Replica uint64           `msgpack:"replica"`
+	Digests []replica.Digest `msgpack:"digests"`
+}
+
+type divergedRequest struct {
+	Shard   uint64 `msgpack:"shard"`
+	Replica uint64 `msgpack:"replica"`
+	Index   uint64 `msgpack:"index"`
+	Digest  uint64 `msgpack:"digest"` // of the majority
+}
+
+// diverged returns the shards whose replica here has another state than most.
+func (k *Keeper) diverged() []uint64 {
+	var out []uint64
+	for _, d := range k.Shards.AllData() {
+		if d.Diverged() {
+			out = append(out, d.ShardID())
+		}
+	}
+	return out
+}
+
+// compareDigests compares the states of a shard's replicas and has those taken
+// offline that differ from the majority. Who cannot be asked is left out.
+func (k *Keeper) compareDigests(ctx context.Context, shardID uint64) error {
+	s := k.Image.Load().Shard(shardID)
+	if s == nil || s.Kind == metafsm.Meta {
+		return nil
+	}
+	var voters []uint64
+	var reports []repair.Report
+	var errs []error
+	for _, r := range s.Replicas {
+		if r.Role == metafsm.Voter {
+			voters = append(voters, r.ReplicaID)
+		}
+		resp, err := k.askDigests(ctx, shardID, r.NodeID)
+		if err == nil && resp.Replica == r.ReplicaID {
+			reports = append(reports, repair.Report{Replica: r.ReplicaID, Digests: resp.Digests})
+		}
+		errs = append(errs, err)
+	}
+	v := repair.Judge(voters, reports)
+	var nodes []int32
+	for _, r := range s.Replicas {
+		for _, m := range v.Divided {
+			if m == r.ReplicaID {
+				nodes = append(nodes, r.NodeID)
+			}
+		}
+		for _, m := range v.Minority {
+			if m == r.ReplicaID {
+				k.Logger.Error().Uint64("shard", shardID).Int32("node", r.NodeID).Uint64("index", v.Index).
+					Msg("the replica of a shard on this node has another state than a majority of the others: it is taken offline")
+				errs = append(errs, k.accuse(ctx, r.NodeID, &divergedRequest{Shard: shardID, Replica: m, Index: v.Index, Digest: v.Digest}))
+			}
+		}
+	}
+	if k.Divided.Set(shardID, nodes) {
+		k.Logger.Error().Uint64("shard", shardID).Ints32("nodes", nodes).Uint64("index", v.Index).
+			Msg("replicas of a shard have different states, and no majority tells which is right: compare them with 'chronik cluster compare'")
+	}
+	return errors.Join(errs...)
+}
+
+func (k *Keeper) askDigests(ctx context.Context, shardID uint64, nodeID int32) (*digestsResponse, error) {
+	if nodeID == k.ID() {
+		return k.ownDigests(&digestsRequest{Shard: shardID})
+	}
+	node := k.Image.Load().Broker(nodeID)
+	if node == nil || node.Fenced {
+		return nil, fmt.Errorf("node %d is away", nodeID)
+	}
+	ctx, cancel := k.Work.Within(ctx, core.CallTimeout)
+	defer cancel()
+	resp := new(digestsResponse)
+	return resp, k.Call(ctx, node.Name, methodDigests, &digestsRequest{Shard: shardID}, resp)
+}
+
+func (k *Keeper) ownDigests(req *digestsRequest) (*digestsResponse, error) {
+	d := k.Shards.Replica(req.Shard)
+	if d == nil {
+		return nil, fmt.Errorf("it has no replica of shard %d", req.Shard)
+	}
+	return &digestsResponse{Replica: d.ReplicaID(), Digests: d.Digests()}, nil
+}
+
+func (k *Keeper) accuse(ctx context.Context, nodeID int32, req *divergedRequest) error {
+	if nodeID == k.ID() {
+		return k.accused(req)
+	}
+	node := k.Image.Load().Broker(nodeID)
+	if node == nil {
+		return fmt.Errorf("node %d is gone", nodeID)
+	}
+	ctx, cancel := k.Work.Within(ctx, core.CallTimeout)
+	defer cancel()
+	return k.Call(ctx, node.Name, methodDiverged, req, nil)
+}
+
+// accused takes a replica of this node offline if it does have another digest
+// than it is told.
+func (k *Keeper) accused(req *divergedRequest) error {
+	d := k.Shards.Replica(req.Shard)
+	if d == nil || d.ReplicaID() != req.Replica || d.Diverged() {
+		return nil
+	}
+	for _, own := range d.Digests() {
+		if own.Index != req.Index || own.Value == req.Digest {
+			continue
+		}
+		k.Logger.Error().Uint64("shard", req.Shard).Uint64("index", req.Index).Uint64("digest", own.Value).Uint64("majority", req.Digest).
+			Msg("this node's replica of a shard has another state than a majority of the others: it serves nothing any more and must be replaced")
+		if err := d.SetDiverged(); err != nil {
+			k.Fatal(fmt.Errorf("shard %d: note that its replica differs: %w", req.Shard, err))
+		}
+		k.repair.Send(repair.Found{}) // it tells the others
+	}
+	return nil
+}

@@ -1,0 +1,132 @@
+package integrity
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"chronik/actors/control/leaders"
+	"chronik/actors/control/membership"
+	"chronik/actors/node/core"
+	"chronik/actors/runtime"
+	"chronik/actors/shards/repair"
+	"chronik/wal/partlog"
+)
+
+// Options say how often and how fast the work is done.
+type Options struct {
+	// ScrubInterval is the time between two readings of all files, negative for never.
+	ScrubInterval time.Duration
+	// DigestInterval is the time between two comparisons of states.
+	DigestInterval time.Duration
+	// ScrubPace pauses after bytes were read to check them, FillPace after some came from other
+	// nodes.
+	ScrubPace, FillPace func(ctx context.Context, bytes int) error
+}
+
+// Keeper does it for one node.
+type Keeper struct {
+	*core.Node
+	opts   Options
+	repair core.Actor
+}
+
+// New returns a node's keeper, which answers those of others from now on.
+func New(n *core.Node, opts Options) *Keeper {
+	k := &Keeper{Node: n, opts: opts}
+	core.Handle(n, methodRecords, core.Plain(k.records))
+	core.Handle(n, methodSums, core.Plain(k.sums))
+	core.Handle(n, methodDigests, core.Plain(k.ownDigests))
+	core.Handle(n, methodDiverged, core.Plain(func(req *divergedRequest) (struct{}, error) { return struct{}{}, k.accused(req) }))
+	return k
+}
+
+// Start starts the actors that find and mend damaged files, and the one that has replicas'
+// states compared (R5).
+func (k *Keeper) Start() error {
+	k.measure()
+	metrics := repair.NewMetrics(k.Metrics)
+	mend := repair.Options{Damaged: k.damaged, Publish: k.publishOffline, Mend: k.mend, Run: k.Jobs("repair"), Metrics: metrics}
+	foundBefore := func(ref *runtime.Ref) { ref.Send(repair.Found{}) }
+	if err := k.Spawn(&k.repair, "repair", func() runtime.Actor { return repair.New(mend) }, foundBefore); err != nil {
+		return err
+	}
+	if k.opts.ScrubInterval >= 0 {
+		scrub := repair.ScrubOptions{
+			Interval: k.opts.ScrubInterval, Partitions: k.hosted, Verify: k.verify, Fatal: k.Fatal, Run: k.Jobs("scrubber"), Metrics: metrics,
+		}
+		if err := k.Spawn(nil, "scrubber", func() runtime.Actor { return repair.NewScrubber(scrub) }, nil); err != nil {
+			return err
+		}
+	}
+	compare := repair.CompareOptions{Interval: k.opts.DigestInterval, Led: k.Leaders.Own, Compare: k.compareDigests, Run: k.Jobs("digests")}
+	return k.Spawn(nil, "digests", func() runtime.Actor { return repair.NewComparer(compare) }, nil)
+}
+
+func (k *Keeper) measure() {
+	gauge := func(name, help string, value func() int) {
+		k.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Namespace: "chronik", Subsystem: "storage", Name: name, Help: help,
+		}, func() float64 { return float64(value()) }))
+	}
+	gauge("damaged_partitions", "Partitions on this node that are offline because their files are damaged.", func() int { return len(k.damaged()) })
+	gauge("diverged_replicas", "Shard replicas on this node that serve nothing because their state differs from what most others have.",
+		func() int { return len(k.diverged()) })
+	gauge("divided_shards", "Shards led by this node of which replicas have different states without a majority for one.", k.Divided.Len)
+}
+
+// Damaged is called once for a partition in whose files damage was
+// found, on whatever goroutine found it. From then on its appends are refused
+// with KAFKA_STORAGE_ERROR, and so are reads that reach the damage; what is
+// sound is still served by a leader until another replica leads, and other
+// partitions go on. The repair actor does the rest.
+func (k *Keeper) Damaged(id uint64, damage *partlog.CorruptionError) {
+	k.Logger.Error().Err(damage).Str("partition", k.PartitionName(id)).
+		Msg("a partition is damaged on this node: it takes no records here until it is rebuilt from another replica")
+	k.repair.Send(repair.Found{})
+}
+
+// damaged returns the damaged partitions of this node.
+func (k *Keeper) damaged() []repair.Target {
+	var out []repair.Target
+	for _, d := range k.Shards.AllData() {
+		for _, id := range d.Damaged() {
+			out = append(out, repair.Target{Shard: d.ShardID(), Partition: id})
+		}
+	}
+	return out
+}
+
+// publishOffline tells this node and the others what its replicas cannot serve.
+func (k *Keeper) publishOffline(damaged []repair.Target) {
+	rows := make([]leaders.Offline, 0, len(damaged))
+	for _, t := range damaged {
+		rows = append(rows, leaders.Offline(t))
+	}
+	for _, shard := range k.diverged() {
+		rows = append(rows, leaders.Offline{Shard: shard})
+	}
+	k.Leaders.SetOffline(k.ID(), rows)
+	for i, r := range rows {
+		if i == 0 || rows[i-1].Shard != r.Shard {
+			k.Membership.Send(membership.Look{ShardID: r.Shard}) // it must not lead
+		}
+	}
+}
+
+// Offline says for people what the replicas here do not serve.
+func (k *Keeper) Offline() (out []string) {
+	for _, d := range k.Shards.AllData() {
+		if d.Diverged() {
+			out = append(out, fmt.Sprintf("shard %d: its replica here has another state than a majority of the others and serves nothing", d.ShardID()))
+		}
+		for _, id := range d.Damaged() {
+			if l := d.Log(id); l != nil && l.Damage() != nil {
+				out = append(out, fmt.Sprintf("partition %s: %v", k.PartitionName(id), l.Damage()))
+			}
+		}
+	}
+	return out
+}

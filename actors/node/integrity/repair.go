@@ -1,0 +1,165 @@
+package integrity
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"chronik/actors/shards/checkpointer"
+	"chronik/actors/shards/repair"
+	"chronik/cluster/metafsm"
+	"chronik/cluster/replica"
+	"chronik/wal/partlog"
+)
+
+// methodRecords asks another node for record batches of a partition by offset.
+const methodRecords = "replica.records"
+
+const (
+	// recordsBytes is how much of a partition is asked for at once.
+	recordsBytes = 1 << 20
+	// recordsTimeout bounds one such question.
+	recordsTimeout = 30 * time.Second
+)
+
+type recordsRequest struct {
+	Shard     uint64 `msgpack:"shard"`
+	Partition uint64 `msgpack:"partition"`
+	From      int64  `msgpack:"from"`
+	To        int64  `msgpack:"to"`
+}
+
+type recordsResponse struct {
+	Batches []byte `msgpack:"batches"`
+	Next    int64  `msgpack:"next"` // complete up to here
+}
+
+// hosted returns the partitions of which this node has replicas.
+func (k *Keeper) hosted() []repair.Target {
+	var out []repair.Target
+	image := k.Image.Load()
+	for _, d := range k.Shards.AllData() {
+		if s := image.Shard(d.ShardID()); s != nil {
+			for id := range s.Partitions() {
+				out = append(out, repair.Target{Shard: s.ID, Partition: id})
+			}
+		}
+	}
+	return out
+}
+
+func (k *Keeper) logOf(t repair.Target) *partlog.Log {
+	if d := k.Shards.Replica(t.Shard); d != nil {
+		return d.Log(t.Partition)
+	}
+	return nil
+}
+
+// mend rebuilds a damaged partition from the other replicas of its shard.
+func (k *Keeper) mend(ctx context.Context, t repair.Target) error {
+	l := k.logOf(t)
+	s := k.Image.Load().Shard(t.Shard)
+	if l == nil || s == nil {
+		return nil // gone meanwhile
+	}
+	name := k.PartitionName(t.Partition)
+	topic, _, known := k.Image.Load().Partition(t.Partition)
+	begin := k.Work.Now()
+	bytes, err := repair.Mend(ctx, l, known && topic.Config.Compacts(), k.peersFor(s, t), k.opts.FillPace)
+	switch {
+	case errors.Is(err, partlog.ErrSync):
+		k.Fatal(err)
+	case errors.Is(err, partlog.ErrNotCheckpointed):
+		k.Checkpointer.Send(checkpointer.Due{ShardID: t.Shard})
+	case err == nil:
+		k.Restored([]uint64{t.Partition}) // a coordinator may have stopped at the damage
+		k.Logger.Info().Str("partition", name).Int64("bytes", bytes).Dur("took", k.Since(begin)).
+			Msg("damage is mended: the files of the partition hold again what the other replicas have")
+	}
+	if err != nil {
+		return fmt.Errorf("partition %s: %w", name, err)
+	}
+	return nil
+}
+
+// peersFor returns the replicas on other nodes that can serve a partition.
+func (k *Keeper) peersFor(s *metafsm.Shard, t repair.Target) []repair.Peer {
+	var peers []repair.Peer
+	for _, r := range s.Replicas {
+		node := k.Image.Load().Broker(r.NodeID)
+		if node == nil || node.ID == k.ID() || node.Fenced || !k.Leaders.Serves(node.ID, t.Shard, t.Partition) {
+			continue
+		}
+		name := node.Name
+		peers = append(peers, repair.Peer{Name: name, Records: func(ctx context.Context, from, to int64) ([]byte, int64, error) {
+			ctx, cancel := k.Work.Within(ctx, recordsTimeout)
+			defer cancel()
+			var resp recordsResponse
+			err := k.CallBulk(ctx, name, methodRecords, &recordsRequest{Shard: t.Shard, Partition: t.Partition, From: from, To: to}, &resp)
+			return resp.Batches, resp.Next, err
+		}})
+	}
+	return peers
+}
+
+// records answers another replica that asks for committed batches. Its own state
+// must be beyond what is asked for, or it could take an end for a gap.
+func (k *Keeper) records(req *recordsRequest) (*recordsResponse, error) {
+	l, err := k.soundLog(req.Shard, req.Partition)
+	if err != nil {
+		return nil, err
+	}
+	v := l.View()
+	switch {
+	case req.From < 0 || req.From >= req.To:
+		return nil, fmt.Errorf("no offsets: [%d, %d)", req.From, req.To)
+	case v.HighWatermark() < req.To:
+		return nil, fmt.Errorf("it has applied up to %d, asked for is up to %d", v.HighWatermark(), req.To)
+	case v.LogStart() > req.From:
+		return nil, fmt.Errorf("its log starts at %d, asked for is %d", v.LogStart(), req.From)
+	}
+	var r partlog.Read
+	defer r.Release()
+	if err := v.Read(&r, req.From, recordsBytes, true, req.To); err != nil {
+		return nil, err
+	}
+	resp := &recordsResponse{Next: req.To, Batches: make([]byte, 0, r.Bytes)}
+	for _, buf := range r.Bufs {
+		resp.Batches = append(resp.Batches, buf...)
+	}
+	if r.Bytes > 0 {
+		resp.Next, err = replica.EndOf(resp.Batches)
+	}
+	return resp, err
+}
+
+// soundLog returns the log of a partition that this node can serve.
+func (k *Keeper) soundLog(shard, partition uint64) (*partlog.Log, error) {
+	l := k.logOf(repair.Target{Shard: shard, Partition: partition})
+	switch {
+	case l == nil:
+		return nil, errors.New("it does not have the partition")
+	case l.Damage() != nil:
+		return nil, l.Damage()
+	case !k.Leaders.Serves(k.ID(), shard, partition):
+		return nil, errors.New("its replica is offline")
+	}
+	return l, nil
+}
+
+// scrubCost is what a partition counts for however small it is: looking at
+// its directory holds up writers.
+const scrubCost = 64 << 10
+
+// verify reads the files of a partition.
+func (k *Keeper) verify(ctx context.Context, t repair.Target) (partlog.Verified, error) {
+	l := k.logOf(t)
+	if l == nil || l.Damage() != nil {
+		return partlog.Verified{}, partlog.ErrDropped // or known already
+	}
+	if err := k.opts.ScrubPace(ctx, scrubCost); err != nil {
+		return partlog.Verified{}, err
+	}
+	return l.Verify(ctx, k.opts.ScrubPace)
+}

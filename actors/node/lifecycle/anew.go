@@ -1,0 +1,175 @@
+package lifecycle
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"chronik/actors/node/core"
+	"chronik/actors/node/datadir"
+	"chronik/cluster/metafsm"
+	"chronik/cluster/raft"
+	"chronik/cluster/replica"
+	"chronik/wal"
+)
+
+// A node without its memory has no vote: it could give it twice, and what it had
+// acknowledged would count as held by a majority that is none. It starts anew instead, as
+// a node that joins, once the others hold all that its shards have. Nothing is removed
+// from its disk before they say so.
+
+// errAnew ends a start of a node without its memory. The next one joins the cluster.
+var errAnew = errors.New("this node has lost its memory, the others have all of it: it joins the cluster anew")
+
+// methodSpare asks a member if the cluster holds all that the caller's shards have without
+// the caller, which has lost its memory.
+const methodSpare = "cluster.spare"
+
+type spareRequest struct {
+	BootEpoch uint64 `msgpack:"boot_epoch"`
+}
+
+type spareResponse struct {
+	Spared  bool   `msgpack:"spared"`
+	Waiting string `msgpack:"waiting"` // for what, if not yet
+	Refused string `msgpack:"refused"` // why never
+}
+
+// askPause is the time between two rounds of questions.
+const askPause = 500 * time.Millisecond
+
+// startAnew waits until the cluster can spare the node as it was, makes it a new one, and
+// returns errAnew. It returns another error if nobody has what is lost.
+func (l *Life) startAnew(ctx context.Context) error {
+	lost := *l.lost.Load()
+	l.Logger.Warn().Str("lost", lost).Msg("this node does not vote: it has lost what it must remember")
+	told := l.Work.Now()
+	for {
+		if l.isAlone() {
+			return &datadir.StorageError{Err: fmt.Errorf("%s; no other node is known that has a copy: put back what is missing, name another node of the cluster with --join if there is one, or start with an empty data directory, without what was stored here", lost)}
+		}
+		answer := l.askSpared(ctx)
+		switch {
+		case answer.Spared:
+			return cmp.Or(l.Dir.Leave(&datadir.Former{ClusterID: l.ClusterID(), Name: l.Name}), errAnew)
+		case answer.Refused != "":
+			return &datadir.StorageError{Err: fmt.Errorf("%s; %s", lost, answer.Refused)}
+		}
+		l.SetStatus(fmt.Sprintf("waiting for the other nodes, since %s: %s", lost, answer.Waiting))
+		if l.Since(told) >= statusInterval {
+			told = l.Work.Now()
+			l.Logger.Info().Msg(l.Status())
+		}
+		if l.Pause(ctx, askPause) != nil {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// isAlone tells if there can be no other node of the cluster, as far as this one can know.
+func (l *Life) isAlone() bool {
+	return len(l.Place.Load().Founders) == 1 && !l.opts.Seeded && len(l.Peers.View().Nodes) == 1
+}
+
+// askSpared asks the live nodes until one gives an answer that decides.
+func (l *Life) askSpared(ctx context.Context) spareResponse {
+	out, problem := spareResponse{}, "none of them is here"
+	for _, e := range l.others() {
+		var resp spareResponse
+		ask, cancel := l.Work.Within(ctx, core.CallTimeout)
+		err := l.Call(ask, e.Name, methodSpare, &spareRequest{BootEpoch: l.BootEpoch}, &resp)
+		cancel()
+		switch {
+		case err != nil:
+			problem = fmt.Sprintf("%s at %s: %v", e.Name, e.GossipAddr, err)
+		case resp.Spared, resp.Refused != "":
+			return resp
+		default:
+			out.Waiting = resp.Waiting
+		}
+	}
+	out.Waiting = cmp.Or(out.Waiting, problem)
+	return out
+}
+
+// spare answers a node that has lost its memory. It is fenced in any case, so that nothing
+// is given to it.
+func (l *Life) spare(ctx context.Context, peer string, req *spareRequest) (*spareResponse, error) {
+	if l.lost.Load() != nil {
+		return nil, errors.New("it has lost its memory, too")
+	}
+	l.lapsed.Store(peer, true)
+	if reason := l.outvoted(); reason != "" {
+		return &spareResponse{Waiting: reason}, nil
+	}
+	if !l.Ready.Load() {
+		return nil, core.ErrNotReady
+	}
+	image, err := l.PresentImage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	node := image.BrokerByName(peer)
+	if node == nil {
+		return &spareResponse{Spared: true}, nil // it was removed, or never registered
+	}
+	if e, _ := l.Peers.View().Find(peer); e.BootEpoch != req.BootEpoch {
+		return &spareResponse{Waiting: "another process has its name"}, nil
+	}
+	if !node.Fenced {
+		if _, err := l.Propose(ctx, &metafsm.FenceBroker{ID: node.ID, BootEpoch: node.BootEpoch, Fenced: true}); err != nil {
+			return nil, err
+		}
+	}
+	known, _ := l.GatherProgress(ctx, image)
+	waiting, refused := known.Without(image, node.ID)
+	return &spareResponse{Spared: waiting+refused == "", Waiting: waiting, Refused: refused}, nil
+}
+
+// outvoted says what to do if so many voters of the metadata have lost their memory that the
+// others cannot be a majority any more, empty if they can. Only people can know whether those
+// that are left have everything.
+func (l *Life) outvoted() string {
+	voters, image := l.metaVoters(), l.Image.Load()
+	var left []string
+	for _, name := range voters {
+		if _, lapsed := l.lapsed.Load(name); lapsed {
+			continue
+		}
+		if image != nil && image.BrokerByName(name) != nil {
+			name = core.LabelOf(image.BrokerByName(name))
+		}
+		left = append(left, name)
+	}
+	if len(left) == len(voters) || len(left) > len(voters)/2 {
+		return ""
+	}
+	return fmt.Sprintf("%d of the %d nodes that vote on the cluster's metadata have lost their memory, so that there can be no majority: stop what is left (%s), "+
+		"run 'chronik doctor recover-shard --all --data-dir DIRECTORY' there and start it again; the others then get new copies",
+		len(voters)-len(left), len(voters), strings.Join(left, ", "))
+}
+
+// withoutLog ends a start whose log cannot be opened, or has the node start anew if that is
+// because the log is damaged and others have copies.
+func (l *Life) withoutLog(ctx context.Context, err error) error {
+	if _, damaged := errors.AsType[*wal.CorruptionError](err); !damaged || l.isAlone() {
+		return err
+	}
+	lost := err.Error()
+	l.lost.Store(&lost)
+	return l.startAnew(ctx)
+}
+
+// StartsAnewFor ends the node if a replica cannot be loaded for want of sound files that others may
+// have. It returns false if that is not so.
+func (l *Life) StartsAnewFor(id raft.Stored, err error) bool {
+	if !replica.IsUnsound(err) || l.isAlone() {
+		return false
+	}
+	u := l.Dir.Unsound(id, err)
+	l.partWith(u.What, func(own *datadir.Identity) { own.Unsound = u })
+	return true
+}

@@ -1,0 +1,120 @@
+package lifecycle
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"sync"
+	"time"
+
+	"chronik/actors/control/formation"
+	"chronik/actors/node/datadir"
+	"chronik/actors/peers/discovery"
+)
+
+// form makes a new node part of a cluster; one that is part of one has nothing
+// to do. It waits for as many nodes as the settings say.
+func (l *Life) form(ctx context.Context) error {
+	if l.ClusterID() != "" {
+		return nil
+	}
+	m, err := l.awaitMembership(ctx)
+	if err != nil {
+		return err
+	}
+	err = l.keepPlace(func(id *datadir.Identity) {
+		id.ClusterID, id.NodeID, id.MetaReplica = m.ClusterID, m.NodeID, m.MetaReplica
+		for _, f := range m.Founders {
+			id.Founders = append(id.Founders, datadir.Member(f))
+		}
+		if id.Former == nil && len(id.Founders) == 0 {
+			id.Former = &datadir.Former{ClusterID: m.ClusterID} // its disk may be new, and the node not
+		}
+	})
+	if err != nil {
+		return err
+	}
+	l.Peers.Announce(m.ClusterID, 0)
+	l.Logger.Info().Str("cluster_id", m.ClusterID).Str("name", l.Called()).Int("founders", len(m.Founders)).Msg("this node is a member of the cluster")
+	return nil
+}
+
+// keepPlace changes the node's place in its cluster. Others hear of it only once it is durable.
+func (l *Life) keepPlace(change func(id *datadir.Identity)) error {
+	if err := l.Dir.Keep(change); err != nil {
+		return err
+	}
+	l.TakePlace(new(l.Dir.Identity()))
+	return nil
+}
+
+// statusInterval is the pause between two log lines on what a start waits for.
+const statusInterval = 5 * time.Second
+
+// awaitMembership waits and says from time to time for what.
+func (l *Life) awaitMembership(ctx context.Context) (formation.Membership, error) {
+	var m formation.Membership
+	var once sync.Once // an actor that is started again decides again
+	decided := make(chan struct{})
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	err := l.Form(formation.Options{
+		Expect: l.Expect(), NewClusterID: l.newClusterID, Refused: cancel, Status: l.SetStatus,
+		Decided: func(place formation.Membership) { once.Do(func() { m = place; close(decided) }) },
+	}, func() formation.ViewChanged { return l.candidates(l.Peers.View()) })
+	for began := l.Work.Now(); err == nil; {
+		patience := statusInterval
+		if l.former == nil { // or there is a cluster that it belongs to
+			patience = min(patience, l.opts.FormTimeout-l.Since(began))
+		}
+		switch {
+		case l.Wait(ctx, decided, patience):
+			return m, nil
+		case ctx.Err() != nil:
+			err = context.Cause(ctx)
+		case l.former == nil && l.Since(began) >= l.opts.FormTimeout:
+			err = fmt.Errorf("no cluster within %v: %s", l.opts.FormTimeout, l.Status())
+		default:
+			l.Logger.Info().Msg(l.Status())
+		}
+	}
+	return formation.Membership{}, err
+}
+
+// newClusterID returns a random id in the form of Kafka's.
+func (l *Life) newClusterID() string {
+	var id [16]byte
+	l.Random(id[:])
+	return base64.RawURLEncoding.EncodeToString(id[:])
+}
+
+// Expect is how many new nodes this one forms a cluster with. One that takes the place of a
+// member has a cluster.
+func (l *Life) Expect() int {
+	if l.former != nil {
+		return 0
+	}
+	return l.opts.Expect
+}
+
+// ViewChanged takes from gossip who is there.
+func (l *Life) ViewChanged(v *discovery.View) {
+	if l.Formation.Runs() {
+		l.Formation.Send(l.candidates(v))
+	}
+}
+
+// candidates are the live nodes as formation wants to know them. A node that takes the place
+// of a member joins that one's cluster and no other.
+func (l *Life) candidates(v *discovery.View) formation.ViewChanged {
+	var nodes []formation.Node
+	for _, e := range v.Nodes {
+		if f := l.former; f != nil && e.ClusterID != f.ClusterID && !e.Self {
+			continue
+		}
+		if e.State == discovery.Alive {
+			nodes = append(nodes, formation.Node{Name: e.Name, ClusterID: e.ClusterID, Expect: e.Expect, Addr: e.GossipAddr})
+		}
+	}
+	return formation.ViewChanged{Version: v.Version, Nodes: nodes}
+}

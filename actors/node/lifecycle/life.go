@@ -1,0 +1,184 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"chronik/actors/node/core"
+	"chronik/actors/node/datadir"
+	"chronik/cluster/metafsm"
+	"chronik/cluster/raft"
+	"chronik/wal"
+	"chronik/wal/vfs"
+)
+
+// Storage is the port to a node's log and to Raft, which it opens once it is in a cluster.
+type Storage interface {
+	// ReadMark is [wal.ReadMark].
+	ReadMark(fsys vfs.FS, dir string) (wal.Mark, error)
+	OpenLog() (core.Log, error)
+	// OpenRaft is given what other nodes had promised before this start.
+	OpenRaft(promises []raft.Promise) (core.Raft, error)
+}
+
+// Options configure a [Life].
+type Options struct {
+	// Expect is how many new nodes form a cluster together, 0 if this one only joins.
+	Expect int
+	// Seeded tells that the node was given addresses of others.
+	Seeded bool
+	// FormTimeout bounds how long a new node waits for them, ShutdownTimeout a stop.
+	FormTimeout, ShutdownTimeout time.Duration
+	Storage                      Storage
+	// Host begins to host what the metadata say.
+	Host func() error
+}
+
+// Life is one of a node, from a start to its end.
+type Life struct {
+	*core.Node
+	opts Options
+
+	former  *datadir.Former          // whose place the node was to take when it started
+	pending []datadir.PendingReplica // shards to recover
+	lost    atomic.Pointer[string]   // what the node has forgotten, in words; nil for nothing
+	lapsed  sync.Map                 // names of nodes that have told to have lost their memory
+	recall  recall
+	parting atomic.Pointer[parting]
+
+	present  chan struct{} // closed once the image is no older than this start
+	changed  chan struct{} // of 1: a shard's role or the image changed
+	labeling atomic.Bool   // the metadata are being told the node's name
+
+	removing sync.Mutex  // one replica is removed at a time
+	garbage  atomic.Bool // some could not be, and is tried again
+	returns  atomic.Bool // the node gets new replicas of what it had
+}
+
+// New returns the life of a node, which answers others from now on.
+func New(n *core.Node, opts Options) *Life {
+	l := &Life{Node: n, opts: opts, present: make(chan struct{}), changed: make(chan struct{}, 1)}
+	l.recall.parted = make(chan struct{}, 1)
+	core.HandleEarly(n, methodRecall, l.answerRecall)
+	core.HandleEarly(n, methodSpare, l.spare)
+	core.Handle(n, methodRemoved, core.Plain(l.answerRemoved))
+	core.Handle(n, methodRelease, core.Plain(l.release))
+	return l
+}
+
+// Remember finds out from the data directory where the last life has ended.
+func (l *Life) Remember() (err error) {
+	id := l.Dir.Identity()
+	l.former = id.Former
+	l.returns.Store(id.Released)
+	if l.pending, err = l.Dir.Pending(); err != nil {
+		return err
+	}
+	lost, err := l.Dir.LostMemory(l.opts.Storage.ReadMark)
+	if lost != "" {
+		l.lost.Store(&lost)
+	}
+	return err
+}
+
+// Begin returns when the node is a member of its cluster, and its shards have leaders. After some
+// errors it has to start again, see [StartsAgain].
+func (l *Life) Begin(ctx context.Context) error {
+	if err := l.form(ctx); err != nil {
+		return err
+	}
+	if err := l.rejoin(ctx); err != nil {
+		return err
+	}
+	if err := l.openStorage(); err != nil {
+		return l.withoutLog(ctx, err)
+	}
+	if err := l.Start(); err != nil {
+		return err
+	}
+	// A new copy of the metadata begins with their history, by which nothing is to be hosted.
+	if known := l.Log.LastIndex(core.MetaShard, l.MetaReplica()) > 0; known && l.ID() != 0 && len(l.pending) == 0 {
+		if err := l.opts.Host(); err != nil {
+			return err
+		}
+	}
+	if err := l.join(ctx); err != nil {
+		return err
+	}
+	if err := l.awaitShards(ctx); err != nil {
+		return err
+	}
+	_, err := l.standing(ctx)
+	return err
+}
+
+// StartsAgain returns why a node has to start again after an error, empty if it does not.
+func StartsAgain(err error) string {
+	switch {
+	case isForgotten(err):
+		return "this node starts again, without a vote"
+	case errors.Is(err, ErrSuperseded):
+		return "the metadata went on without this node while it started: it starts again"
+	case errors.Is(err, errStillborn):
+		return "this node starts again as a new one: " + err.Error()
+	case errors.Is(err, errAnew):
+		return errAnew.Error()
+	}
+	return ""
+}
+
+// openStorage opens the write-ahead log and Raft on it.
+func (l *Life) openStorage() error {
+	log, err := l.opts.Storage.OpenLog()
+	for vfs.IsFull(err) && l.Dir.Reserve.SpendOnStart() {
+		log, err = l.opts.Storage.OpenLog()
+	}
+	if err != nil {
+		return fmt.Errorf("write-ahead log: %w", err)
+	}
+	l.Log = log
+	if err := l.Dir.MarkLog(log.Mark()); err != nil {
+		return err
+	}
+	l.recall.kept = l.Dir.Promises()
+	if err := l.startRecall(); err != nil {
+		return err
+	}
+	l.Raft, err = l.opts.Storage.OpenRaft(l.recall.kept)
+	return err
+}
+
+// ImageChanged is called on the metadata shard's apply goroutine.
+func (l *Life) ImageChanged(before, image *metafsm.Image) {
+	if before != nil && before.BrokerByName(l.Name) != nil && image.BrokerByName(l.Name) == nil {
+		l.End(core.ErrRemoved)
+	}
+	l.registerLabel(image)
+	l.Poke()
+}
+
+// Poke wakes a start that waits for a role or an image.
+func (l *Life) Poke() { signal(l.changed) }
+
+func signal(to chan<- struct{}) {
+	select {
+	case to <- struct{}{}:
+	default:
+	}
+}
+
+// PeerChanged takes from a link that its peer is reached, or not any more.
+func (l *Life) PeerChanged(peer string, up bool) {
+	if !up {
+		signal(l.recall.parted)
+		return
+	}
+	l.askRecall(peer)
+	if l.Ready.Load() {
+		l.Work.Go("standing", func() { l.checkStanding(peer) })
+	}
+}

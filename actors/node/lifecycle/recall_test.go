@@ -1,0 +1,40 @@
+package lifecycle
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"chronik/actors/node/datadir"
+	"chronik/wal/vfs"
+)
+
+// Goal: a node of which one peer knows that it has lost its memory exchanges nothing of Raft with
+// the others any more, from that moment on. Method: one other has answered before.
+func TestWhoHasForgottenSpeaksToNobody(t *testing.T) {
+	t.Parallel()
+	l := newLife(nil)
+	var ended error
+	l.Ended = func(err error) { ended = err }
+	require.NoError(t, l.Open(datadir.Options{FS: vfs.NewMem(1), Path: "/data"}))
+	l.recall.heard.Store("n2", true)
+	require.True(t, l.Knows("n2"))
+	l.forgot("it had more")
+	require.False(t, l.Knows("n2"))
+	require.True(t, isForgotten(ended))
+}
+
+// Goal: nobody goes on asking a peer that is gone, and it is asked again when it is back.
+func TestWhoIsGoneIsAskedLater(t *testing.T) {
+	t.Parallel()
+	l := newLife(nil)
+	l.recall.heard.Store("n2", false)
+	l.LinkChanged("n2", true)
+	require.False(t, l.recallLater("n2"))
+	_, asked := l.recall.heard.Load("n2")
+	require.True(t, asked)
+	l.LinkChanged("n2", false)
+	require.True(t, l.recallLater("n2"))
+	_, asked = l.recall.heard.Load("n2")
+	require.False(t, asked)
+}

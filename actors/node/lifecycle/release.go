@@ -1,0 +1,136 @@
+package lifecycle
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"chronik/actors/control/membership"
+	"chronik/actors/node/datadir"
+	"chronik/actors/peers/discovery"
+	"chronik/cluster/gossip"
+	"chronik/cluster/metafsm"
+	"chronik/cluster/placement"
+	"chronik/wal/vfs"
+)
+
+// GiveAwayLeaders hands the leadership of this node's shards to others.
+func (l *Life) GiveAwayLeaders(ctx context.Context) error {
+	if l.recall.over.Load() { // its Raft speaks to nobody any more
+		return nil
+	}
+	if l.Node.GiveAwayLeaders(ctx) != nil {
+		l.Logger.Info().Msg("not all shards could be handed to other nodes in time: they elect new leaders")
+	}
+	return nil
+}
+
+// Of two nodes neither can do anything alone while both vote. So one that is stopped in good
+// order first gives up its votes: it asks the other to take its replicas out of Raft (see
+// placement.Releases), which both have to agree to, so that the one that stays has all there is.
+// The metadata follow, and list new replicas for the node, with which it gets its votes back
+// once it has returned.
+
+// methodRelease asks a node to go on without the caller.
+const methodRelease = "cluster.release"
+
+type releaseRequest struct {
+	Node      int32  `msgpack:"node"`
+	BootEpoch uint64 `msgpack:"boot_epoch"`
+}
+
+type releaseResponse struct {
+	Votes []uint64 `msgpack:"votes"` // shards in which the caller still votes
+}
+
+const (
+	// releaseShare is the part of a stop's time that its votes may take, in eighths.
+	releaseShare = 5
+	releasePause = 20 * time.Millisecond
+)
+
+// GiveUpVotes has the other one of two nodes go on alone. If that is not there, or stops as
+// well, everything stays as it is: both will be needed.
+func (l *Life) GiveUpVotes(ctx context.Context) error {
+	image := l.Image.Load()
+	if l.Failed() || l.recall.over.Load() || image == nil || !placement.Releases(image) {
+		return nil
+	}
+	at := slices.IndexFunc(image.Brokers(), func(n *metafsm.Broker) bool { return n.ID != l.ID() })
+	other := image.Brokers()[at]
+	e, met := l.Peers.View().Find(other.Name)
+	if other.Fenced || !met || e.State != discovery.Alive || e.Health != gossip.HealthReady {
+		return nil
+	}
+	l.returns.Store(true)
+	ctx, cancel := l.Work.Within(ctx, l.opts.ShutdownTimeout*releaseShare/8)
+	defer cancel()
+	for {
+		var resp releaseResponse
+		err := l.Call(ctx, other.Name, methodRelease, &releaseRequest{Node: l.ID(), BootEpoch: l.BootEpoch}, &resp)
+		switch {
+		case err != nil:
+			l.Logger.Warn().Err(err).Msgf("node %d could not take over: it serves nothing before this node runs again", other.ID)
+			return nil
+		case len(resp.Votes) == 0:
+			l.Logger.Info().Msgf("node %d goes on alone", other.ID)
+			err := l.Dir.Keep(func(id *datadir.Identity) { id.Released = true })
+			if err != nil && !vfs.IsFull(err) {
+				return err
+			}
+			return nil
+		}
+		l.handOver(ctx, image, resp.Votes, other.ID)
+		_ = l.Pause(ctx, releasePause) // the next call ends with ctx
+	}
+}
+
+// handOver gives away what this node leads of some shards, or leads again.
+func (l *Life) handOver(ctx context.Context, image *metafsm.Image, shards []uint64, to int32) {
+	for _, id := range shards {
+		s := image.Shard(id)
+		if leader, err := l.LeaderOf(id); s == nil || err != nil || leader.ID != l.ID() {
+			continue
+		}
+		if r, ok := s.Replica(to); ok {
+			_ = l.Raft.TransferLeadership(ctx, id, r.ReplicaID) // found out by the next answer
+		}
+	}
+}
+
+// release answers a node that is about to stop. The actor that keeps memberships does the
+// work where this node leads.
+func (l *Life) release(req *releaseRequest) (*releaseResponse, error) {
+	resp := &releaseResponse{}
+	image := l.Image.Load()
+	n := image.Broker(req.Node)
+	if n == nil || !placement.Releases(image) {
+		return resp, nil
+	}
+	l.parting.Store(&parting{node: req.Node, bootEpoch: req.BootEpoch})
+	for _, s := range image.Shards() {
+		if slices.Contains(slices.Collect(maps.Values(l.Raft.Voters(s.ID))), n.Name) {
+			resp.Votes = append(resp.Votes, s.ID)
+			l.Membership.Send(membership.Look{ShardID: s.ID})
+		}
+	}
+	return resp, nil
+}
+
+// parting is a node that has asked to be let go, until it is started again.
+type parting struct {
+	node      int32
+	bootEpoch uint64
+}
+
+// IsParting asks gossip, which meets the next process of a node before that takes part in Raft. If
+// the stop came too early for the votes, the shards have a leader again only by that.
+func (l *Life) IsParting(node int32) bool {
+	p, n := l.parting.Load(), l.Image.Load().Broker(node)
+	if p == nil || p.node != node || n == nil {
+		return false
+	}
+	e, _ := l.Peers.View().Find(n.Name)
+	return e.BootEpoch <= p.bootEpoch
+}

@@ -1,0 +1,175 @@
+package lifecycle
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"chronik/actors/node/changes"
+	"chronik/actors/node/core"
+	"chronik/actors/node/datadir"
+	"chronik/actors/peers/discovery"
+	"chronik/cluster/metafsm"
+	"chronik/wal/vfs"
+)
+
+// rivalAfter is how long the member whose place a node is to take may go on running before
+// it is another node.
+const rivalAfter = 30 * time.Second
+
+// inheritMax is how long a node that has taken a place waits for the others to be complete.
+const inheritMax = 10 * time.Minute
+
+// succession takes the place of a member, step by step, until nothing is left of it in the
+// cluster. The steps are those of 'chronik cluster remove'; each looks at what there is, so
+// that it does not matter where the last start has ended.
+type succession struct {
+	*Life
+	former datadir.Former
+	began  time.Time
+	last   string // what was logged
+}
+
+// Succeed takes the place of the node's former self, if it has one, and the node's own if it had
+// given up its votes.
+func (l *Life) Succeed() {
+	ctx := l.Living
+	s := &succession{Life: l, began: l.Work.Now()}
+	next := s.step
+	switch id := l.Dir.Identity(); {
+	case id.Former != nil:
+		s.former = *id.Former
+	case id.Released:
+		next = s.comeBack
+	default:
+		return
+	}
+	for {
+		done, err := next(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if err == nil && done {
+			err = l.Dir.Keep(func(id *datadir.Identity) { id.Former, id.Released = nil, false })
+			if err == nil {
+				l.returns.Store(false)
+				l.removeNowOrLater(l.removeStrays)
+				return
+			}
+			if !vfs.IsFull(err) {
+				l.Fatal(err)
+				return
+			}
+		}
+		if err != nil {
+			s.waits(err.Error())
+		}
+		if l.Pause(ctx, time.Second) != nil {
+			return
+		}
+	}
+}
+
+// waits logs why there is no next step, once.
+func (s *succession) waits(reason string) {
+	if reason != s.last {
+		s.last = reason
+		s.Logger.Info().Str("reason", reason).Msg("this node cannot take the place of its former self yet")
+	}
+}
+
+// step takes the next step and tells if there is none.
+func (s *succession) step(ctx context.Context) (done bool, err error) {
+	ctx, cancel := s.Work.Within(ctx, changes.Timeout)
+	defer cancel()
+	image, err := s.PresentImage(ctx)
+	if err != nil {
+		return false, err
+	}
+	old := s.predecessor(image)
+	switch {
+	case old == nil && s.former.Name == "":
+		return true, nil // it is new
+	case old == nil:
+		return s.inherit(ctx, image)
+	case !old.Fenced:
+		e, _ := s.Peers.View().Find(old.Name)
+		if e.State != discovery.Alive || s.Since(s.began) < rivalAfter {
+			return false, nil
+		}
+		s.Logger.Warn().Int32("node", old.ID).Str("name", core.LabelOf(old)).Msg("another node has the name of this one and runs: both stay")
+		return true, nil
+	}
+	s.former.Name = old.Name
+	known, _ := s.GatherProgress(ctx, image)
+	if waiting, refused := known.Without(image, old.ID); waiting+refused != "" {
+		s.waits(waiting + refused)
+		return false, nil
+	}
+	steps, err := changes.Remove(ctx, s.Node, image, old.Name)
+	if err != nil {
+		return false, err
+	}
+	for _, line := range steps {
+		s.Logger.Info().Msg(line)
+	}
+	return false, nil
+}
+
+// comeBack gives the node its share of leaders once it votes in its shards again.
+func (s *succession) comeBack(ctx context.Context) (done bool, err error) {
+	image, votes := s.Image.Load(), 0
+	for _, shard := range image.Shards() {
+		r, member := shard.Replica(s.ID())
+		switch {
+		case !member:
+		case r.Role != metafsm.Voter:
+			return false, nil
+		case shard.Kind != metafsm.Meta:
+			votes++
+		}
+	}
+	if votes == 0 {
+		return false, nil
+	}
+	ctx, cancel := s.Work.Within(ctx, changes.Timeout)
+	defer cancel()
+	return s.inherit(ctx, image)
+}
+
+// predecessor returns the member whose place the node is to take, nil if there is none (any
+// more). Whoever had the node's name before is one, too: a node that has its disk replaced
+// is started as it was, and one that had begun to take a place may have lost its disk again.
+func (s *succession) predecessor(image *metafsm.Image) *metafsm.Broker {
+	if old := image.BrokerByName(s.former.Name); old != nil {
+		return old
+	}
+	for _, other := range image.Brokers() {
+		name := s.Called()
+		if other.Label == "" { // it may have had one that the metadata could not hold yet
+			name = core.HostPort(s.Listeners[0])
+		}
+		if other.ID < s.ID() && core.LabelOf(other) == name {
+			return other
+		}
+	}
+	return nil
+}
+
+// inherit gives the node its share of leaders: those of its former self went to the others. It is
+// done when nothing is on its way any more that would leave them uneven, as where another node
+// takes a place at the same time, or is away for a moment.
+func (s *succession) inherit(ctx context.Context, image *metafsm.Image) (done bool, err error) {
+	if err := changes.Prefer(ctx, s.Node, image); err != nil {
+		return false, err
+	}
+	return isComplete(image) || s.Since(s.began) > inheritMax, nil
+}
+
+// isComplete tells if all nodes are there, and all replicas of clients' data vote.
+func isComplete(image *metafsm.Image) bool {
+	return !slices.ContainsFunc(image.Brokers(), func(b *metafsm.Broker) bool { return b.Fenced }) &&
+		!slices.ContainsFunc(image.Shards(), func(s *metafsm.Shard) bool {
+			return s.Kind != metafsm.Meta && slices.ContainsFunc(s.Replicas, func(r metafsm.Replica) bool { return r.Role != metafsm.Voter })
+		})
+}

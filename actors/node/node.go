@@ -1,0 +1,104 @@
+package node
+
+import (
+	"context"
+
+	"chronik/actors/health/admin"
+	"chronik/actors/health/doctor"
+	"chronik/actors/node/changes"
+	"chronik/actors/node/core"
+	"chronik/actors/node/datadir"
+	"chronik/actors/node/examiner"
+	"chronik/actors/node/integrity"
+	"chronik/actors/node/lifecycle"
+	"chronik/actors/peers/discovery"
+	"chronik/cluster/gossip"
+)
+
+// Settings are how a node does its work.
+type Settings struct {
+	// Self is what it tells of itself, but for the name and boot epoch, which its data
+	// directory gives.
+	Self      core.Self
+	Dir       datadir.Options
+	Actors    core.Options
+	Life      lifecycle.Options
+	Integrity integrity.Options
+	// Facts adds to what the doctor is told what only the owner knows: its clients and certificates.
+	Facts func(*doctor.Facts)
+}
+
+// Node is a whole node.
+type Node struct {
+	*core.Node
+	Life     *lifecycle.Life
+	Keeper   *integrity.Keeper
+	Examiner *examiner.Examiner
+
+	settings Settings
+}
+
+// New composes a node.
+func New(ports core.Ports, s Settings) *Node {
+	n := &Node{settings: s}
+	o := &n.settings.Actors
+	n.Node = core.New(ports, s.Self, o)
+	s.Life.Host = n.host
+	n.Life, n.Keeper, n.Examiner = lifecycle.New(n.Node, s.Life), integrity.New(n.Node, s.Integrity), examiner.New(n.Node, s.Facts)
+	changes.Handle(n.Node)
+	o.Hooks = core.Hooks{
+		MayBegin: n.Life.MayBegin, EndsFor: n.Life.StartsAnewFor, Remove: n.Life.Remove,
+		OnDamage: n.Keeper.Damaged, OnImage: n.Life.ImageChanged, OnRole: n.Life.Poke,
+	}
+	o.Metadata.Leaderless, o.Membership.Parting = n.Life.CheckStanding, n.Life.IsParting
+	o.Groups.OnStandings = n.Examiner.SetStandings
+	o.Transactions.OnEnd, o.Transactions.OnStanding = n.Examiner.TxnEnded, n.Examiner.SetTxnStanding
+	return n
+}
+
+// Open opens the data directory.
+func (n *Node) Open() error {
+	if err := n.Node.Open(n.settings.Dir); err != nil {
+		return err
+	}
+	return n.Life.Remember()
+}
+
+// Start returns when the node can serve clients. ctx bounds the start only. After some errors it
+// has to be built and started again, see [lifecycle.StartsAgain].
+func (n *Node) Start(ctx context.Context) error { return n.Life.Begin(ctx) }
+
+// host starts hosting what the metadata say this node hosts.
+func (n *Node) host() error {
+	n.Examiner.Measure()
+	if err := n.Keeper.Start(); err != nil {
+		return err
+	}
+	return n.Host()
+}
+
+// Serve makes a node ready whose clients can connect.
+func (n *Node) Serve() {
+	n.Examiner.Start()
+	n.Go("reserve", n.Dir.Reserve.Hold)
+	n.Go("succeed", n.Life.Succeed)
+	n.Ready.Store(true)
+	n.Peers.SetHealth(gossip.HealthReady)
+}
+
+// Change takes the next steps of what an operator asks for.
+func (n *Node) Change(ctx context.Context, c admin.Change) (*admin.Progress, error) {
+	return changes.Step(ctx, n.Node, c)
+}
+
+// ViewChanged takes from gossip who is there. It does not wait.
+func (n *Node) ViewChanged(v *discovery.View) {
+	n.Life.ViewChanged(v)
+	n.TellReached()
+}
+
+// PeerChanged takes from a link that its peer is reached, or not any more. It does not wait.
+func (n *Node) PeerChanged(peer string, up bool) {
+	n.LinkChanged(peer, up)
+	n.Life.PeerChanged(peer, up)
+}

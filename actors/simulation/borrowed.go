@@ -1,0 +1,98 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"chronik/cluster/metafsm"
+	"chronik/wal/partlog"
+)
+
+// borrowed is what the parts of a process take and have to give back.
+type borrowed struct {
+	tails     *partlog.Budget
+	files     *partlog.FileCache
+	proposers int // that are open
+	watches   int // that have not been woken
+}
+
+func newBorrowed(tight bool) borrowed {
+	if tight {
+		return borrowed{tails: partlog.NewBudget(12 << 10), files: partlog.NewFileCache(4)}
+	}
+	return borrowed{tails: partlog.NewBudget(1 << 20), files: partlog.NewFileCache(64)}
+}
+
+// checkReturned demands of a node that has stopped that it holds nothing and owes nobody an answer.
+func (n *node) checkReturned() {
+	// Jobs are told and not waited for, and messages may be late.
+	if !n.w.await(context.Background(), time.Second, func() bool { return n.kept() == "" }) {
+		n.w.failf("%s has stopped and has still %s", n.name, n.kept())
+	}
+}
+
+func (n *node) kept() string {
+	for _, o := range n.w.clients.ops {
+		if o.n == n && o.answers == 0 && !o.held {
+			return fmt.Sprintf("an operation on partition %d without an answer", o.Partition)
+		}
+	}
+	for _, x := range []struct {
+		what string
+		left int
+	}{
+		{"bytes of tails", int(n.tails.Used())},
+		{"open files", n.files.Open()},
+		{"proposers", n.proposers},
+		{"waiting readers", n.watches},
+		{"actors", len(n.System.Refs())},
+	} {
+		if x.left != 0 {
+			return fmt.Sprintf("%s: %d", x.what, x.left)
+		}
+	}
+	return ""
+}
+
+// untidy returns what a node that runs holds though nothing is under way, empty if nothing: a
+// proposal in a window, or files and logs of replicas that it does not have.
+func (n *node) untidy() string {
+	image := n.Image.Load()
+	dirs, err := n.Dir.Stored()
+	if err != nil {
+		return err.Error()
+	}
+	for _, id := range slices.Concat(dirs, n.journal.begun()) {
+		s := image.Shard(id.ShardID)
+		if s == nil || !slices.ContainsFunc(s.Replicas, func(r metafsm.Replica) bool { return r.ReplicaID == id.ReplicaID && r.NodeID == n.ID() }) {
+			return fmt.Sprintf("%s keeps replica %d of shard %d", n.name, id.ReplicaID, id.ShardID)
+		}
+		if q, here := n.Shards.Hosted(s.ID); here && q.Role.Oldest() != 0 {
+			return fmt.Sprintf("%s waits for a proposal to shard %d", n.name, s.ID)
+		}
+	}
+	return ""
+}
+
+// untidy is the same of all nodes.
+func (w *world) untidy() string {
+	for _, n := range w.members() {
+		if why := n.untidy(); why != "" {
+			return why
+		}
+	}
+	return ""
+}
+
+// stopAll stops all nodes at about the same time, each of which has to do that cleanly.
+func (w *world) stopAll() {
+	w.over = true
+	all := w.members()
+	left := len(all)
+	for _, n := range all {
+		n.after(w.delay(50*time.Millisecond), "signal", func() { n.stop(func() { left-- }) })
+	}
+	w.until("all nodes have stopped", func() bool { return left == 0 })
+}

@@ -1,0 +1,162 @@
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	health "chronik/actors/health/admin"
+	"chronik/actors/health/doctor"
+	"chronik/cluster/placement"
+	"chronik/wal/vfs"
+)
+
+// findingWithin is how soon the doctor has to name a fault that lasts, and to be quiet after it.
+const findingWithin = 20 * time.Second
+
+// findings returns what 'chronik doctor check' would say, causes first.
+func (w *world) findings() []health.Finding {
+	var told []*health.Diagnosis
+	for _, n := range w.members() {
+		if n.up {
+			if d, err := n.Examiner.Diagnosis(); err == nil {
+				told = append(told, d)
+			}
+		}
+	}
+	return doctor.Merge(told)
+}
+
+// siege is one fault that lasts, and what has to come of it.
+type siege struct {
+	what    string
+	set     func(on bool)
+	kind    string   // of the first finding
+	subject string   // of it; empty: any, if it is found on the node
+	follows []string // kinds of findings that it may lead to
+	copes   func() bool
+}
+
+// besiege has one fault last in a cluster that is whole. The doctor has to name it and blame nothing
+// else, and the cluster has to cope.
+func (w *world) besiege() bool {
+	if !w.soon("all copies are there", findingWithin, w.redundant) || !w.quiet() {
+		return false
+	}
+	all := w.members()
+	at := w.rng.IntN(len(all))
+	n := all[at]
+	id := n.ID()
+	s := w.sieges(n, all[(at+1)%len(all)])[w.weather.siege-1]
+	w.happens(s.what+" for long", n, "")
+	s.set(true)
+	named := func() bool {
+		found := w.findings()
+		for i := range found {
+			if f := &found[i]; f.Kind != s.kind && !slices.Contains(s.follows, f.Kind) {
+				w.failf("the doctor takes %s of %s for: %s", s.what, n.name, f.Problem)
+			}
+		}
+		return len(found) > 0 && found[0].Kind == s.kind && (found[0].Subject == s.subject || s.subject == "" && slices.Equal(found[0].Nodes, []int32{id}))
+	}
+	if !w.soon("the doctor names "+s.what+" of "+n.name, findingWithin, named) || !w.soon("the cluster copes with "+s.what+" of "+n.name, findingWithin, s.copes) {
+		return false
+	}
+	if !w.groupsGetOn() {
+		return false
+	}
+	s.set(false)
+	return w.soon("the cluster is whole again", findingWithin, func() bool { return w.serves() == "" && len(w.findings()) == 0 })
+}
+
+// The faults that may last, in the order of [world.sieges].
+const (
+	deadNode = 1 + iota
+	cutLink
+	slowDisk
+	fullDisk
+	fullDisks
+	wrongClock
+	siegeKinds = iota
+)
+
+func (w *world) sieges(n, other *node) [siegeKinds]siege {
+	id, shards := n.ID(), w.image().NextShardID()
+	spared := func() bool { return len(n.Leaders.Own()) == 0 && w.led() }
+	return [...]siege{
+		{
+			what: "a dead node", kind: health.KindCutLink, subject: fmt.Sprint("node ", n.ID()), follows: []string{health.KindUnderReplicated},
+			copes: func() bool { return w.led() && w.grownWithout(id, shards) },
+			set: func(on bool) {
+				if on {
+					n.crash()
+					w.sim.After(500*time.Millisecond, "operator", w.add)
+				} else {
+					n.boot()
+				}
+			},
+		},
+		{
+			what: "a cut link", kind: health.KindCutLink, subject: fmt.Sprintf("link %d-%d", min(n.ID(), other.ID()), max(n.ID(), other.ID())),
+			follows: []string{health.KindUnderReplicated}, copes: w.led,
+			set: func(on bool) { w.cuts[[2]int{n.index, other.index}], w.cuts[[2]int{other.index, n.index}] = on, on },
+		},
+		{what: "a slow disk", kind: health.KindSlowDisk, set: n.setSlow, copes: spared},
+		{what: "a full disk", kind: health.KindFullDisk, set: n.setFull, copes: spared},
+		{
+			what: "full disks everywhere", kind: health.KindFullDisk, subject: "data directory", copes: w.led,
+			set: func(on bool) {
+				for _, m := range w.nodes {
+					m.setFull(on)
+				}
+			},
+		},
+		{
+			what: "a wrong clock", kind: health.KindWrongClock, copes: w.led,
+			set: func(on bool) {
+				if n.clock.Off = 0; on {
+					n.clock.Off = 25 * time.Hour
+				}
+			},
+		},
+	}
+}
+
+// setSlow has each fsync take most of a second, also the one by which a node tries an idle disk.
+func (n *node) setSlow(on bool) {
+	if n.slow = 0; on {
+		n.slow = 600 * time.Millisecond
+		n.fs.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "probe", Sleep: func() { n.w.sleep(n.diskDelay()) }})
+	}
+}
+
+// grownWithout tells if a node that has joined has shards to lead, and demands that none from an id on
+// has a replica on one that had died before.
+func (w *world) grownWithout(dead int32, from uint64) bool {
+	image := w.image()
+	for _, s := range image.Shards() {
+		if _, member := s.Replica(dead); member && s.ID >= from {
+			w.failf("shard %d was made with a replica on node %d, which had died before", s.ID, dead)
+		}
+	}
+	return len(image.Brokers()) == len(w.members()) && len(placement.MissingShards(image, params)) == 0
+}
+
+// led tells if each node that runs knows who leads each shard, and is right.
+func (w *world) led() bool {
+	for _, n := range w.members() {
+		if !n.up {
+			continue
+		}
+		if !n.serves() {
+			return false
+		}
+		for _, s := range n.Image.Load().Shards() {
+			told, err := n.LeaderOf(s.ID)
+			if l := w.leaderOf(s.ID); err != nil || l == nil || l.ID() != told.ID {
+				return false
+			}
+		}
+	}
+	return true
+}

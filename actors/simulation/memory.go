@@ -1,0 +1,211 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"time"
+
+	"chronik/cluster/metafsm"
+	"chronik/cluster/replica"
+	"chronik/wal/vfs"
+)
+
+// mend has a node come back without all that it had, and waits until it is a whole member
+// again, which takes nobody's help. Of three copies one may be lost at a time.
+func (o *operator) mend(n *node) {
+	w := o.w
+	if !n.serves() || n.stopping || !w.redundant() {
+		return
+	}
+	o.mending = n
+	w.meets("loss of memory", n)
+	switch w.rng.IntN(6) {
+	case 0:
+		w.happens("new disk", n, "")
+		n.crash()
+		n.drive = drive{mem: vfs.NewMem(w.rng.Uint64())}
+		n.expect = min(n.expect, len(w.nodes)*w.rng.IntN(2)) // it is started as it was, or as one that joins
+	case 1:
+		w.happens("log lost", n, "")
+		n.crash()
+		n.lose(logFile)
+	case 2:
+		p := n.running()[w.rng.IntN(len(n.shards))]
+		w.happens("checkpoints lost", n, fmt.Sprint("of shard ", p.g.id))
+		n.crash()
+		n.lose(path.Join(replica.Dir(path.Join(dataDir, "replicas"), p.g.id, p.id), "checkpoint"))
+	case 3:
+		o.restore(n)
+	default:
+		n.crash()
+		n.rot()
+	}
+	w.sleep(w.delay(time.Second))
+	n.boot()
+	w.waiting = n.name + " has yet to be a whole member again"
+	whole := func() bool {
+		return n.serves() && n.Dir.Identity().Former == nil && len(n.Keeper.Offline()) == 0 && w.redundant()
+	}
+	for life := -1; life != n.life || !whole(); {
+		w.await(context.Background(), time.Hour, whole)
+		if life = n.life; n.rotten {
+			w.sleep(1200 * time.Millisecond) // in which all of its files are read
+		}
+	}
+	o.mending, n.rotten, n.restored = nil, false, false
+}
+
+// restore puts a node back to a copy of its disk that is a moment old, or from before its last start.
+func (o *operator) restore(n *node) {
+	w := o.w
+	old := n.copy()
+	w.happens("copy made", n, "")
+	w.sleep(w.delay(500 * time.Millisecond))
+	if w.rng.IntN(2) == 0 && n.up {
+		w.powerCut(n)
+		w.await(context.Background(), time.Hour, n.serves)
+	}
+	w.happens("old copy", n, "")
+	if n.up {
+		n.crash()
+	}
+	// Only the others can tell that a copy is old. If it came back while the one is away with which it had
+	// made a majority, two of three copies would be lacking; it takes people longer than that.
+	n.member = false
+	w.sleep(400 * time.Millisecond)
+	for _, g := range w.sortedGroups() {
+		w.await(context.Background(), time.Hour, func() bool { return g.holdsWithout(n) })
+	}
+	n.drive, n.member = old, true
+}
+
+// holdsWithout tells if all voters but those of a node have what is committed.
+func (g *group) holdsWithout(n *node) bool {
+	l := g.w.leaderOf(g.id)
+	if l == nil {
+		return g.w.image() != nil && g.w.image().Shard(g.id) == nil // it was retired
+	}
+	lead := l.peer(g.id)
+	return lead.disk.termAt(lead.commit) == lead.disk.term && !slices.ContainsFunc(g.replicas, func(p *peer) bool {
+		return p.n != n && lead.members.votes(p.id) && (p.disk.term != lead.disk.term || min(p.verified, p.disk.synced) < lead.commit)
+	})
+}
+
+// rot has a bit flip in a file with records, or the file be gone. The node does not run.
+func (n *node) rot() {
+	w := n.w
+	files := n.filesBelow(path.Join(dataDir, "replicas"))
+	files = slices.DeleteFunc(files, func(f string) bool { return path.Ext(f) != ".log" && path.Ext(f) != ".spill" })
+	if len(files) == 0 {
+		return
+	}
+	name := files[w.rng.IntN(len(files))]
+	n.rotten = true
+	if w.rng.IntN(3) == 0 {
+		w.happens("file lost", n, name)
+		n.lose(name)
+		return
+	}
+	f, err := n.mem.OpenReadWrite(name)
+	if err != nil {
+		panic(err)
+	}
+	defer f.Close()
+	if size, _ := f.Size(); size > 0 {
+		at, b := w.rng.Int64N(size), make([]byte, 1)
+		w.happens("bit flipped", n, fmt.Sprint(name, " at ", at))
+		_, unread := f.ReadAt(b, at)
+		b[0] ^= 1 << w.rng.IntN(8)
+		_, unwritten := f.WriteAt(b, at)
+		if err := errors.Join(unread, unwritten, f.Sync()); err != nil {
+			panic(err)
+		}
+	}
+}
+
+func (n *node) filesBelow(name string) (files []string) {
+	names, err := n.mem.List(name)
+	if err != nil {
+		return []string{name} // it is no directory
+	}
+	for _, each := range names {
+		files = append(files, n.filesBelow(path.Join(name, each))...)
+	}
+	return files
+}
+
+// unreadable takes that a client cannot read records, for which only rot is a reason.
+func (n *node) unreadable(p place, offset int64, err error) {
+	if !n.rotten {
+		n.w.failf("%s: %v cannot be read at %d: %v", n.name, p, offset, err)
+	}
+}
+
+// lose removes something from the disk of a node that does not run.
+func (n *node) lose(name string) {
+	err := n.mem.RemoveAll(name)
+	if err == nil {
+		err = n.mem.SyncDir(path.Dir(name))
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		panic(err)
+	}
+}
+
+// redundant tells if each shard has three voters, all of them at members that know each other, and
+// nothing is about to change that.
+func (w *world) redundant() bool {
+	image, all := w.image(), w.members()
+	if image == nil || len(all) < 3 || w.strangers(image) != "" {
+		return false
+	}
+	for _, s := range image.Shards() {
+		l := w.leaderOf(s.ID)
+		if l == nil || s.Voters() < 3 {
+			return false
+		}
+		for _, r := range s.Replicas {
+			p := w.groups[s.ID].replica(r.ReplicaID)
+			if r.Role == metafsm.Leaving || r.Role == metafsm.Voter && (p == nil || !l.peer(s.ID).members.votes(r.ReplicaID) || !p.speaks(l.peer(s.ID))) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// strangers returns how the nodes that the metadata have differ from those that there are, empty if
+// not at all: each has to be there once, by its name and its present address.
+func (w *world) strangers(image *metafsm.Image) string {
+	all := w.members()
+	for _, n := range all {
+		if !n.serves() {
+			return n.name + " does not serve" + n.excuse()
+		}
+		b := image.BrokerByName(n.Name)
+		switch {
+		case b == nil || b.Fenced:
+			return n.name + " counts as away"
+		case !slices.Equal(b.Listeners, []metafsm.Listener{n.listener()}):
+			return fmt.Sprintf("clients are sent to %v for %s, which is at %v", b.Listeners, n.name, n.listener())
+		case image.HasLabels() && b.Label != n.name:
+			return fmt.Sprintf("%s is called %q", n.name, b.Label)
+		}
+	}
+	if len(image.Brokers()) != len(all) {
+		return fmt.Sprintf("the metadata have %d nodes, and there are %d", len(image.Brokers()), len(all))
+	}
+	return ""
+}
+
+// excuse returns what a node says that it waits for, as the end of a sentence.
+func (n *node) excuse() string {
+	if !n.up || n.Status() == "" {
+		return ""
+	}
+	return ": " + n.Status()
+}

@@ -1,0 +1,71 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"chronik/actors/control/controller"
+	"chronik/actors/control/membership"
+	"chronik/actors/health/doctor"
+	whole "chronik/actors/node"
+	"chronik/actors/node/core"
+	"chronik/actors/node/datadir"
+	"chronik/actors/node/integrity"
+	"chronik/actors/node/lifecycle"
+	"chronik/actors/shards/checkpointer"
+	"chronik/actors/shards/commit"
+	"chronik/actors/shards/mover"
+	"chronik/actors/shards/retention"
+	"chronik/cluster/metafsm"
+	"chronik/cluster/placement"
+	"chronik/cluster/replica"
+	"chronik/wal/partlog"
+)
+
+// params is how many shards the cluster has: few, so that partitions share them.
+var params = placement.Params{DataShardsPerNode: 1, CoordinationShards: 1}
+
+// settings are how a simulated node does its work: in smaller pieces, and sooner.
+func (n *node) settings() whole.Settings {
+	w := n.w
+	self := core.Self{Label: n.name, MaxLevel: metafsm.MaxLevel, Listeners: []metafsm.Listener{n.listener()}}
+	if !w.weather.transactions {
+		self.MaxLevel = 1 // of the first release
+	}
+	scrub := time.Duration(-1)
+	if n.rotten {
+		scrub = time.Second
+	}
+	atOnce := func(ctx context.Context, _ int) error { return ctx.Err() }
+	return whole.Settings{
+		Self:      self,
+		Dir:       datadir.Options{FS: n.fs, Path: dataDir, ReserveBytes: 32 << 10},
+		Life:      lifecycle.Options{Expect: n.expect, Seeded: len(w.nodes) > 1, FormTimeout: time.Hour, ShutdownTimeout: 8 * time.Second, Storage: storage{n}},
+		Integrity: integrity.Options{ScrubInterval: scrub, DigestInterval: 3 * time.Second, ScrubPace: atOnce, FillPace: atOnce},
+		Facts:     func(*doctor.Facts) {},
+		Actors: core.Options{
+			Placement:    params,
+			Checkpointer: checkpointer.Options{Interval: w.weather.checkpoint},
+			Controller:   controller.Options{FenceAfter: 2 * time.Second},
+			Membership:   membership.Options{Settle: 500 * time.Millisecond},
+			Mover:        mover.Options{ChunkBytes: 2 << 10},
+			Retention:    retention.Options{Interval: 300 * time.Millisecond, ForgetAborted: 1},
+			Cleaner:      retention.CleanerOptions{Interval: 300 * time.Millisecond},
+			Queue:        commit.Options{EntryBytes: 600, WindowBytes: 3000, WindowEntries: 5, Eager: 2},
+
+			OffsetsPartitions: offsetsPartitions, TransactionsPartitions: txnPartitions, ProducerBytes: 1 << 20,
+			Meta: replica.MetaOptions{CheckpointEntries: 20},
+			Data: func(uint64, uint64) replica.DataOptions {
+				return replica.DataOptions{CheckpointBytes: 8 << 10, Partlog: partlog.Options{
+					Budget: n.tails, Files: n.files, SegmentBytes: w.weather.segments, SpillBytes: 256, SyncBytes: 4 << 10, ChunkBytes: 4 << 10,
+				}}
+			},
+		},
+	}
+}
+
+// listener is where clients find the node now.
+func (n *node) listener() metafsm.Listener {
+	return metafsm.Listener{Name: "PLAINTEXT", Host: fmt.Sprintf("10.0.%d.%d", n.address, n.index+1), Port: 9092}
+}

@@ -182,6 +182,13 @@ func (m *mending) fill() error {
 			if err != nil {
 				return fmt.Errorf("%w: %w", ErrUnfit, err)
 			}
+			if low == m.r.From && low <= m.pass.v.logStart && b.BaseOffset() < low && low <= b.LastOffset() && b.NumRecords() > 0 {
+				// The file is gone that told where its first batch begins, and the log starts in the middle of that.
+				low = b.BaseOffset()
+				if err := errors.Join(m.w.remove(), m.begin(low)); err != nil {
+					return err
+				}
+			}
 			if err := m.add(b, low); err != nil {
 				return err
 			}

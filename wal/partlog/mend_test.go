@@ -488,3 +488,35 @@ func TestMendingThatEndsEarlyLosesNothing(t *testing.T) {
 	}
 	checkLog(t, l, m, 1000)
 }
+
+// Goal: a partition is mended wherever its log starts, also in the middle of a batch, of which only the
+// file knew that is gone. Method: each start in the first segments, and each file lost in turn.
+func TestMendedFromAnyStart(t *testing.T) {
+	mem := vfs.NewMem(1)
+	r := mendRig(t, mem)
+	for start := int64(1); start < 14; start++ {
+		trimmed := mem.Clone()
+		x := r.reopen(t, trimmed)
+		x.advance(1, start)
+		if err := x.flush(); err != nil {
+			t.Fatal(err)
+		}
+		x.s.Close()
+		for _, path := range listFiles(t, trimmed, "/data/s1/r1/p1") {
+			if !strings.HasSuffix(path, logSuffix) {
+				continue
+			}
+			c := trimmed.Clone()
+			if err := c.Remove(path); err != nil {
+				t.Fatal(err)
+			}
+			y := x.reopen(t, c)
+			repair(t, y.s.Log(1), false, sourceOf(y.live[1]))
+			y.check(1000)
+			y.s.Close()
+			y = y.reopen(t, c)
+			y.check(1000)
+			y.s.Close()
+		}
+	}
+}

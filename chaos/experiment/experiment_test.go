@@ -28,6 +28,7 @@ import (
 
 var (
 	all      = flag.Bool("all", false, "run all scenarios, not only a few")
+	others   = flag.Bool("others", false, "run all but those few")
 	full     = flag.Bool("full", false, "run them at full length")
 	locked   = flag.Bool("locked", false, "run them on clusters that encrypt everything and ask who clients are")
 	seed     = flag.Uint64("seed", 7, "of the runs")
@@ -76,8 +77,8 @@ func carryOut(t *testing.T, s *scenario.Scenario, seed uint64) *report.Report {
 // tells what came of each, and why some did not run.
 func TestScenarios(t *testing.T) {
 	names := smoke
-	if *all {
-		names = scenarios.Names()
+	if *all || *others {
+		names = slices.DeleteFunc(scenarios.Names(), func(name string) bool { return *others && slices.Contains(smoke, name) })
 	}
 	sum := totals{faults: make(map[string]int), outcomes: make(map[string]string)}
 	began := time.Now()

@@ -40,7 +40,6 @@ sim: ## run simulated clusters that fail, SIM_SEEDS of them
 
 planted: ## plant small bugs one by one, and show that tests catch them
 	go test -v -timeout 30m ./chaos/planted -plant
-	go test -tags planted -run Planted ./actors/simulation
 
 race: ## run the tests under the race detector, with assertions
 	go test -race -tags invariants $(RACE_PACKAGES)
@@ -91,7 +90,7 @@ chaos: ## run all chaos scenarios at full length, with HOURS=1 again and again f
 	go test -v ./chaos/experiment -run TestScenarios -all -full -seed $(CHAOS_SEED) -for $(or $(HOURS),0)h -timeout 0
 
 chaos-planted: ## prove that chaos runs find bugs that are planted
-	go test -v -tags planted ./chaos/experiment -run TestPlanted -timeout 1h
+	go test -v ./chaos/planted -run TestScenariosFindBugs -chaos -timeout 1h
 
 stability: ## run the stability suite against a cluster of three
 	go test -v ./chaos/stability -full -timeout 1h

@@ -7,7 +7,6 @@ import (
 
 	"chronik/cluster/raft"
 	"chronik/wal"
-	"chronik/wal/planted"
 )
 
 // group is the model of one shard's Raft group. Its replicas have logs of their
@@ -401,9 +400,6 @@ func (p *peer) advance() {
 	}
 	slices.Sort(matches)
 	index := min(matches[(len(matches)-1)/2], p.disk.synced) // a leader hears answers only once it has synced
-	if planted.Is(planted.WatermarkAhead) {
-		index = p.disk.synced
-	}
 	if index <= p.commit || p.disk.termAt(index) != p.disk.term {
 		return
 	}

@@ -2,6 +2,11 @@ package planted
 
 var actorBugs = []bug{
 	{
+		name: "the controller undoes what a rebalance has begun", file: "actors/control/controller/actor.go",
+		right: "surplusAfter = 5 * time.Second", wrong: "surplusAfter = 0",
+		test: "TestSurplusLeavesLate",
+	},
+	{
 		name: "a deposed leader wakes nobody", file: "actors/shards/commit/queue.go",
 		right: "\tq.watchers.wakeAll()\n\tif len(q.flights) > 0", wrong: "\tif len(q.flights) > 0",
 		test: "TestReadersOfADeposedLeaderAreWoken",

@@ -2,6 +2,11 @@ package planted
 
 var storageBugs = []bug{
 	{
+		name: "a log that starts in the middle of a batch is never mended", file: "wal/partlog/mend.go",
+		right: "low == m.r.From && low <= m.pass.v.logStart", wrong: "low == m.r.From && low < m.pass.v.logStart",
+		test: "TestMendedFromAnyStart",
+	},
+	{
 		name: "a record counts as durable before fsync", file: "wal/writer.go",
 		right: "err := vfs.WriteSynced(w.file.handle, g.iov, from)", wrong: "_, err := w.file.handle.WritevAt(g.iov, from)",
 		test: "TestR12CrashAtEveryOperation",

@@ -5,8 +5,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"chronik/wal/planted"
 )
 
 const (
@@ -103,13 +101,6 @@ type Coordinator struct {
 // the size limit, nothing else.
 func NewCoordinator(cfg Config, state *State, topics Topics, nowMs int64) (*Coordinator, Effects) {
 	c := &Coordinator{cfg: cfg, state: state, topics: topics, groups: map[string]*group{}}
-	if planted.Is(planted.PendingDropped) {
-		for producer, groups := range state.open {
-			for group := range groups {
-				state.dropPending(state.groups[group], group, producer)
-			}
-		}
-	}
 	for _, id := range state.Groups() {
 		g := groupFromMetadata(id, state.Metadata(id), nowMs)
 		c.groups[id] = g

@@ -2,8 +2,6 @@ package groupfsm
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"chronik/wal/planted"
 )
 
 // fetched is the answer for one partition of an OffsetFetch.
@@ -19,7 +17,7 @@ type fetched struct {
 // name before. With stable it refuses what a transaction is about to change (KIP-447).
 func (c *Coordinator) committed(group string, t resolved, partition int32, stable bool) fetched {
 	tp := TopicPartition{t.name, partition}
-	if stable && c.state.Unstable(group, tp) && !planted.Is(planted.OffsetsBehind) {
+	if stable && c.state.Unstable(group, tp) {
 		return fetched{offset: noOffset, epoch: noEpoch, code: codeUnstableOffsetCommit}
 	}
 	o, ok := c.state.Offset(group, tp)

@@ -6,8 +6,6 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"chronik/wal/planted"
 )
 
 // NoProducer is the producer id of records outside transactions.
@@ -56,9 +54,6 @@ func (s *State) replayOffset(offset, producer int64, key, value []byte) error {
 	e := s.ensure(k.Group)
 	if producer != NoProducer {
 		s.addPending(e, k.Group, producer, tp, v)
-		return nil
-	}
-	if _, known := e.offsets[tp]; known && planted.Is(planted.CommitForgotten) {
 		return nil
 	}
 	e.offsets[tp] = v

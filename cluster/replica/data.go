@@ -20,7 +20,6 @@ import (
 	"chronik/protocol/batch"
 	"chronik/wal/checkpoint"
 	"chronik/wal/partlog"
-	"chronik/wal/planted"
 	"chronik/wal/vfs"
 )
 
@@ -550,7 +549,7 @@ func (d *Data) isRecovering() bool {
 // checkpoint has it then.
 func (d *Data) Sync() error {
 	rec := d.opts.Log.Snapshot(d.opts.ShardID, d.opts.ReplicaID)
-	if !rec.Installed || d.ckptIndex.Load() >= rec.Index || planted.Is(planted.HollowVoter) {
+	if !rec.Installed || d.ckptIndex.Load() >= rec.Index {
 		return nil
 	}
 	d.mu.Lock()

@@ -13,7 +13,6 @@ import (
 	"chronik/cluster/shardfsm"
 	"chronik/protocol/batch"
 	"chronik/wal/partlog"
-	"chronik/wal/planted"
 )
 
 // RecoverFromSnapshot implements raft.StateMachine.
@@ -60,10 +59,8 @@ func (d *Data) recover(r io.Reader, stop <-chan struct{}) error {
 	d.missed = true // the next checkpoint, if this one is not written, is full
 	d.noteSealed()
 	d.mu.Unlock()
-	if !planted.Is(planted.HollowVoter) {
-		if err := d.saveAll(ctx); err != nil {
-			return stopped(ctx, err)
-		}
+	if err := d.saveAll(ctx); err != nil {
+		return stopped(ctx, err)
 	}
 	d.applied.Store(d.index)
 	d.mu.Lock()

@@ -5,7 +5,6 @@ import (
 
 	"chronik/cluster/entry"
 	"chronik/protocol/batch"
-	"chronik/wal/planted"
 )
 
 // noTimestamp is the append time of batches that keep their create time.
@@ -31,9 +30,6 @@ func (m *Machine) applyAppend(a *entry.Append, res *ItemResult) {
 		res.Code = code
 		if seen != nil {
 			res.BaseOffset, res.AppendTimeMs = seen.base, seen.appendMs
-			if planted.Is(planted.RetryNewOffset) {
-				res.BaseOffset = p.next
-			}
 		}
 		return
 	}
@@ -125,9 +121,6 @@ func judgeSequence(s *producer, b batch.Batch) (Code, *seenBatch) {
 	last := int32(noSequence) // a new epoch begins at 0
 	if b.ProducerEpoch() == s.epoch {
 		if seen := s.find(b.BaseSequence(), b.LastSequence()); seen != nil {
-			if planted.Is(planted.DuplicateAppended) {
-				return CodeOK, nil
-			}
 			return CodeDuplicate, seen
 		}
 		last = s.lastSequence()

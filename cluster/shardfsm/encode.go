@@ -3,8 +3,6 @@ package shardfsm
 import (
 	"encoding/binary"
 	"slices"
-
-	"chronik/wal/planted"
 )
 
 // Versions of the two records. They are independent of the entry format and of
@@ -124,9 +122,6 @@ func encodePartition(dst []byte, p *partition) []byte {
 		dst = binary.AppendUvarint(dst, p.sealedFor)
 	}
 	dst = binary.AppendUvarint(dst, uint64(p.epochBase))
-	if p.next == p.logStart && planted.Is(planted.OffsetReuse) {
-		return append(dst, 0, 0, 0, 0, 0)
-	}
 	dst = binary.AppendUvarint(dst, uint64(p.logStart))
 	dst = binary.AppendUvarint(dst, uint64(p.next-p.logStart))
 	dst = binary.AppendUvarint(dst, uint64(len(p.epochs)))
@@ -161,7 +156,7 @@ func encodeAborted(dst []byte, t *txnTable) []byte {
 }
 
 func encodeProducers(dst []byte, t *producerTable, version byte) []byte {
-	if t == nil || planted.Is(planted.ProducersDropped) {
+	if t == nil {
 		return append(dst, 0)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(t.ids)))

@@ -8,7 +8,6 @@ import (
 	"chronik/cluster/entry"
 	"chronik/protocol/batch"
 	"chronik/wal/invariant"
-	"chronik/wal/planted"
 )
 
 // Levels of behaviour (rule R5). A change of what Apply does gets the next
@@ -160,9 +159,6 @@ func (m *Machine) admit(e *entry.Entry, out *Result) bool {
 
 // follows tells if an entry is the next one of the current run.
 func (m *Machine) follows(e *entry.Entry) bool {
-	if planted.Is(planted.AfterLost) && e.Seq > m.pos.Seq {
-		return e.Term == m.pos.Term && e.Run == m.pos.Run
-	}
 	return e.Term != 0 && e.Term == m.pos.Term && e.Run == m.pos.Run && e.Seq == m.pos.Seq+1
 }
 

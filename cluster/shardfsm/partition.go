@@ -6,7 +6,6 @@ import (
 	"sort"
 
 	"chronik/protocol/batch"
-	"chronik/wal/planted"
 )
 
 // EpochStart is the first offset written in a leader epoch (KIP-101). A row
@@ -36,9 +35,6 @@ type partition struct {
 // first offset of the oldest open one, or the end.
 func (p *partition) lastStable() int64 {
 	if p.txns == nil || len(p.txns.open) == 0 {
-		return p.next
-	}
-	if planted.Is(planted.StableAhead) {
 		return p.next
 	}
 	return max(p.txns.open[0].first, p.logStart)
@@ -118,10 +114,6 @@ func (v Partition) Sealed() bool { return v.p.sealed }
 
 // Importing tells if the partition has not arrived here yet (rule R17).
 func (v Partition) Importing() bool { return v.p.importing }
-
-// SealedFor returns the id that a sealed partition gets where it moves to, 0 if
-// it is not sealed.
-func (v Partition) SealedFor() uint64 { return v.p.sealedFor }
 
 // Epochs returns the epoch starts, oldest first. The slice never changes and
 // may be shared with readers on other goroutines.

@@ -6,7 +6,6 @@ import (
 
 	"chronik/cluster/entry"
 	"chronik/protocol/batch"
-	"chronik/wal/planted"
 )
 
 // TxnLevel is the level from which on transactions can be served: a transaction begins only
@@ -124,7 +123,7 @@ func judgeMarker(s *producer, mk *entry.Marker) Code {
 	switch {
 	case s == nil:
 		return CodeOK
-	case mk.Ordinal != 0 && mk.Ordinal <= s.txn().ordinal && !planted.Is(planted.MarkerAgain):
+	case mk.Ordinal != 0 && mk.Ordinal <= s.txn().ordinal:
 		return CodeDuplicate
 	case mk.ProducerEpoch < s.epoch:
 		return CodeInvalidProducerEpoch

@@ -4,8 +4,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"chronik/wal/planted"
 )
 
 // Topics is the cluster's topics as the coordinator needs to see them. Implementations
@@ -147,9 +145,6 @@ func NewCoordinator(cfg Config, epoch int32, state *State, topics Topics, nowMs 
 	c := &Coordinator{cfg: cfg, epoch: epoch, state: state, topics: topics, active: map[string]*active{}}
 	for _, id := range state.IDs() {
 		if t := state.Transaction(id); !t.resting() {
-			if t.State == prepareCommit && planted.Is(planted.DecisionReversed) {
-				t.State = prepareAbort
-			}
 			a := c.activate(id)
 			if t.State == ongoing { // whatever the clocks say, it has between none and all of its time left
 				a.sinceMs = nowMs - min(max(nowMs-t.StartMs, 0), int64(t.TimeoutMs))
@@ -274,9 +269,6 @@ func (c *Coordinator) Marked(id string, ordinal uint64, partitions []TopicPartit
 			a.marking.left = slices.Delete(a.marking.left, i, i+1)
 		}
 	}
-	if planted.Is(planted.CompleteEarly) {
-		a.marking.left = nil
-	}
 	a.marking.holds = a.marking.holds && len(a.marking.left) > 0
 	return c.take()
 }
@@ -386,9 +378,5 @@ func (c *Coordinator) append(id string, w *write, r Record) {
 // change writes what a request makes of an id, and answers when it has applied.
 func (c *Coordinator) change(call Call, id string, req kmsg.Request, next *Transaction, answer kmsg.Response) {
 	w := &write{token: call.Token, request: req, answer: answer}
-	if next.ending() && planted.Is(planted.EndAnsweredEarly) {
-		c.reply(w.token, w.answer)
-		w.request = nil
-	}
 	c.append(id, w, record(id, next))
 }

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 
 	"chronik/wal/invariant"
-	"chronik/wal/planted"
 	"chronik/wal/vfs"
 )
 
@@ -190,9 +189,6 @@ func (s *Store) write(path string, head *header, records iter.Seq[Record]) (int6
 	size, err := encode(f, head, records)
 	if err != nil {
 		return 0, fmt.Errorf("save checkpoint %s: %w", path, err)
-	}
-	if planted.Is(planted.CheckpointUnsynced) {
-		return size, nil
 	}
 	if err := f.Sync(); err != nil {
 		return 0, unpublished(path, err)

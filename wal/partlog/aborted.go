@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"chronik/protocol/batch"
-	"chronik/wal/planted"
 )
 
 // abortedTxns are a view's aborted transactions, ordered by the offsets of their markers.
@@ -67,9 +66,6 @@ func (v *View) AbortedIn(dst []batch.AbortedTxn, from, to int64) []batch.Aborted
 		return dst
 	}
 	dst = batch.AbortedIn(dst, v.aborted.rows, from, to)
-	if planted.Is(planted.AbortedMissed) {
-		dst = slices.DeleteFunc(dst, func(row batch.AbortedTxn) bool { return row.FirstOffset < from })
-	}
 	return dst
 }
 
@@ -81,7 +77,7 @@ func (v *View) AbortedIn(dst []batch.AbortedTxn, from, to int64) []batch.Aborted
 // their records do.
 func (v *View) ReadCommitted(dst *Read, scratch []batch.AbortedTxn, offset int64, maxBytes int, minOneBatch bool) ([]batch.AbortedTxn, error) {
 	rows := scratch[:0]
-	if offset >= v.aborted.forgottenBelow() || planted.Is(planted.ForgottenRead) {
+	if offset >= v.aborted.forgottenBelow() {
 		if err := v.Read(dst, offset, maxBytes, minOneBatch, v.stable); err != nil {
 			return rows, err
 		}

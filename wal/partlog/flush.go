@@ -65,14 +65,6 @@ func (s *Store) BeginFlush() *Flush {
 // Partitions returns the number of partitions that the flush covers.
 func (f *Flush) Partitions() int { return len(f.captures) }
 
-// Captured calls fn with the id, log start offset and end of each partition
-// that the flush covers.
-func (f *Flush) Captured(fn func(id uint64, logStart, end int64)) {
-	for _, c := range f.captures {
-		fn(c.log.id, c.start, c.end)
-	}
-}
-
 // Run writes what was captured and makes it durable: large runs to segments,
 // remainders to one spill file, then an fsync of all files and directories,
 // then the footer of the spill file. It writes in pieces of about 1 MiB and

@@ -7,7 +7,6 @@ import (
 
 	"chronik/protocol/batch"
 	"chronik/wal/invariant"
-	"chronik/wal/planted"
 )
 
 // Log is the log of one partition. An idle one is a few hundred bytes: no
@@ -233,12 +232,6 @@ func (l *Log) AdvanceStart(offset int64) {
 	})
 	if changed {
 		l.markDirty()
-		if planted.Is(planted.UnlinkEarly) {
-			l.store.wmu.Lock()
-			doomed := l.trimFiles(offset, nil)
-			l.store.wmu.Unlock()
-			l.store.removeFiles(doomed)
-		}
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"chronik/cluster/shardfsm"
 	"chronik/protocol/batch"
 	"chronik/wal/partlog"
-	"chronik/wal/planted"
 )
 
 // codeOf maps an error to the Kafka code that a client is told. It is total:
@@ -67,9 +66,6 @@ func codeOfResult(c shardfsm.Code) *kerr.Error {
 		// Closed, it has moved or is deleted: the metadata tell.
 		return kerr.NotLeaderForPartition
 	case shardfsm.CodeOutOfOrderSequence:
-		if planted.Is(planted.ErrorAsSuccess) {
-			return nil
-		}
 		return kerr.OutOfOrderSequenceNumber
 	case shardfsm.CodeInvalidProducerEpoch:
 		return kerr.InvalidProducerEpoch
@@ -90,9 +86,6 @@ func codeOfResult(c shardfsm.Code) *kerr.Error {
 // It is what a client is told.
 func ErrorOf(res *commit.Result) *kerr.Error {
 	if res.Err != nil {
-		if planted.Is(planted.ErrorAsSuccess) {
-			return nil
-		}
 		return codeOf(res.Err)
 	}
 	return codeOfResult(res.Code)

@@ -3,8 +3,6 @@ package commit
 import (
 	"maps"
 	"slices"
-
-	"chronik/wal/planted"
 )
 
 // watchers are the readers that wait for a change, by partition. One comes and goes at the same
@@ -52,7 +50,7 @@ func (w *watchers) init() { w.byPartition = make(map[uint64]waiting) }
 func (w *watchers) add(m *Watch) {
 	m.fired, m.at = false, m.at[:0]
 	for i := range m.Partitions {
-		if m.Current(i) != m.Seen[i] && !planted.Is(planted.LostWakeUp) {
+		if m.Current(i) != m.Seen[i] {
 			w.fire(m)
 			return
 		}

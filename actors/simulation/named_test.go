@@ -1,0 +1,85 @@
+package simulation
+
+import (
+	"cmp"
+	"flag"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	search  = flag.Bool("search", false, "go on with other seeds until one fails: a bug was planted")
+	instead = flag.Uint64("seed", 0, "run this one instead of the named one")
+)
+
+// searchedSeeds is among how many seeds one has to show a bug.
+const searchedSeeds = 2000
+
+// The weathers in which bugs show.
+func anyWeather(weather) bool            { return true }
+func forgetful(x weather) bool           { return x.memory }
+func operated(x weather) bool            { return x.operate }
+func crashing(x weather) bool            { return x.crash }
+func refusing(x weather) bool            { return x.writes && x.crash }
+func transacting(x weather) bool         { return x.transactions }
+func besieged(by int) func(weather) bool { return func(x weather) bool { return x.siege == by } }
+
+// Goal: what was mended stays mended. Method: for each bug of chaos/planted, a seed that shows it. What
+// a seed does changes with the code, so that others of the same weather are searched when the bug is
+// planted; the one that is found belongs here.
+func TestNamedSeeds(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		bug  string
+		seed uint64
+		fits func(weather) bool
+	}{
+		{"lost-log", 60, forgetful},
+		{"restored-backup", 140, forgetful},
+		{"new-disk", 17, forgetful},
+		{"missing-checkpoint", 60, forgetful},
+		{"rot", 240, forgetful},
+		{"drained-then-killed", 18, operated},
+		{"dead-node", 10, besieged(deadNode)},
+		{"clock-ahead", 20, besieged(wrongClock)},
+		{"recreated-topic", 124, transacting},
+		{"connected-consumer", 2, transacting},
+		{"slow-disk", 6, besieged(slowDisk)},
+		{"cut-link", 9, besieged(cutLink)},
+		{"full-disk", 19, besieged(fullDisks)},
+		{"refused-checkpoint", 1, refusing},
+		{"window-kept", 1, anyWeather},
+		{"tail-kept", 1, anyWeather},
+		{"checkpoint-unsynced", 2, crashing},
+		{"watermark-ahead", 2, crashing},
+		{"producers-dropped", 1, crashing},
+		{"offset-reused", 2, crashing},
+		{"wake-up-lost", 1, anyWeather},
+		{"retry-at-new-offset", 4, anyWeather},
+		{"error-as-success", 2, anyWeather},
+		{"entry-after-lost-one", 1, anyWeather},
+		{"unlinked-early", 2, crashing},
+		{"hollow-voter", 2, crashing},
+		{"marker-again", 35, transacting},
+		{"end-answered-early", 48, transacting},
+		{"complete-early", 15, transacting},
+		{"decision-reversed", 12, transacting},
+		{"stable-ahead", 1, transacting},
+		{"aborted-missed", 6, transacting},
+		{"forgotten-read", 36, transacting},
+		{"pending-dropped", 23, transacting},
+		{"offsets-behind", 1, transacting},
+	} {
+		t.Run(c.bug, func(t *testing.T) {
+			t.Parallel()
+			_, err := Run(cmp.Or(*instead, c.seed), Options{})
+			for seed := uint64(1); *search && err == nil && seed <= searchedSeeds; seed++ {
+				if c.fits(weatherOf(seed)) {
+					_, err = Run(seed, Options{})
+				}
+			}
+			require.NoError(t, err)
+		})
+	}
+}

@@ -1,0 +1,102 @@
+package planted
+
+// switched is a bug that is laid over the source together with all others of its kind, so that one
+// build serves them all. The environment says which one is in force: in its text ON stands for that.
+type switched struct {
+	name string // as the test of the simulation or the scenario calls it
+	file string
+	// right is in the file once, wrong takes its place.
+	right, wrong string
+}
+
+// also makes a condition true, never makes it false.
+func also(name, file, cond string) switched {
+	return switched{name, file, cond, "(ON || " + cond + ")"}
+}
+func never(name, file, cond string) switched {
+	return switched{name, file, cond, "(!ON && " + cond + ")"}
+}
+
+// before does something before a statement, skip leaves a statement out.
+func before(name, file, statement, do string) switched {
+	return switched{name, file, statement, "if ON {\n" + do + "\n}\n" + statement}
+}
+
+func skip(name, file, statement string) switched {
+	return switched{name, file, statement, "if !ON {\n" + statement + "\n}"}
+}
+
+// simulated are the bugs that the simulation has to find.
+var simulated = []switched{
+	// Mends of faults that clusters have had, taken out.
+	never("lost-log", "actors/node/lifecycle/life.go", `lost != ""`),
+	skip("restored-backup", "actors/node/lifecycle/recall.go", "l.partWith(what, func(id *datadir.Identity) { id.Lost = what })"),
+	never("new-disk", "actors/node/lifecycle/succeed.go", "other.ID < s.ID()"),
+	also("missing-checkpoint", "cluster/replica/unsound.go", "rec.Index <= index"),
+	never("rot", "actors/node/integrity/keeper.go", "k.opts.ScrubInterval >= 0"),
+	before("drained-then-killed", "actors/node/lifecycle/present.go", "stored, err := l.Raft.Stored()", "return true, nil"),
+	never("dead-node", "actors/control/controller/actor.go", "slices.ContainsFunc(a.image.Brokers(), a.isDoubtful)"),
+	also("clock-ahead", "actors/peers/daytime/clock.go", "by <= int64(Tolerance)"),
+	before("recreated-topic", "cluster/groupfsm/fetch.go", "if ok && o.TopicID != noTopicID", "o.TopicID = noTopicID"),
+	before("connected-consumer", "cluster/metafsm/epochs.go", "return max(d.image.next.epoch-term, 0)", "return 0"),
+	before("slow-disk", "actors/node/examiner/facts.go", "if f.Disk.Full {", "delay = f.Unready"),
+	never("cut-link", "actors/health/doctor/judge.go", "p.Via != 0"),
+	also("full-disk", "actors/shards/commit/queue.go", "op.large()"),
+	never("refused-checkpoint", "actors/shards/checkpointer/actor.go", "replica.Refused(err)"),
+
+	// What is not given back.
+	before("window-kept", "actors/shards/commit/queue.go", "q.inBytes -= f.bytes\n\tq.flights = append(", "q.inBytes += f.bytes"),
+	skip("tail-kept", "wal/partlog/tail.go", "s.opts.Budget.release(int64(len(c.buf)))"),
+
+	// Bugs that real brokers have had.
+	before("checkpoint-unsynced", "wal/checkpoint/store.go", "if err := f.Sync(); err != nil {\n\t\treturn 0, unpublished(", "return size, nil"),
+	before("watermark-ahead", "actors/simulation/raft.go", "if index <= p.commit || p.disk.termAt(index)", "index = p.disk.synced"), // Raft is not ours
+	{"producers-dropped", "cluster/shardfsm/encode.go", "version byte) []byte {\n\tif t == nil {", "version byte) []byte {\n\tif t == nil || ON {"},
+	before("offset-reused", "cluster/shardfsm/encode.go", "dst = binary.AppendUvarint(dst, uint64(p.logStart))", "if p.next == p.logStart { return append(dst, 0, 0, 0, 0, 0) }"),
+	never("wake-up-lost", "actors/shards/commit/watch.go", "m.Current(i) != m.Seen[i]"),
+	{"retry-at-new-offset", "cluster/shardfsm/append.go", "seen.base, seen.appendMs\n", "seen.base, seen.appendMs\nif ON { res.BaseOffset = p.next }\n"},
+	errorAsSuccess[0], errorAsSuccess[1],
+	before("entry-after-lost-one", "cluster/shardfsm/machine.go", "return e.Term != 0 && e.Term == m.pos.Term",
+		"return e.Term == m.pos.Term && e.Run == m.pos.Run && e.Seq > m.pos.Seq"),
+	{"unlinked-early", "wal/partlog/log.go", "if changed {\n\t\tl.markDirty()\n", `if changed {
+		l.markDirty()
+		if ON {
+			l.store.wmu.Lock()
+			doomed := l.trimFiles(offset, nil)
+			l.store.wmu.Unlock()
+			l.store.removeFiles(doomed)
+		}
+	`},
+	also("hollow-voter", "cluster/replica/data.go", "d.ckptIndex.Load() >= rec.Index"),
+	{"hollow-voter", "cluster/replica/data_recover.go", "if err := d.saveAll(ctx); err != nil {", "if ON {\n} else if err := d.saveAll(ctx); err != nil {"},
+
+	// And those of their transactions.
+	never("marker-again", "cluster/shardfsm/transactions.go", "mk.Ordinal <= s.txn().ordinal"),
+	before("end-answered-early", "cluster/txnfsm/coordinator.go", "c.append(id, w, record(id, next))", "if next.ending() { c.reply(w.token, w.answer); w.request = nil }"),
+	before("complete-early", "cluster/txnfsm/coordinator.go", "a.marking.holds = a.marking.holds &&", "a.marking.left = nil"),
+	{"decision-reversed", "cluster/txnfsm/coordinator.go", "; !t.resting() {\n\t\t\ta := c.activate(id)", "; !t.resting() {\nif ON && t.State == prepareCommit { t.State = prepareAbort }\na := c.activate(id)"},
+	before("stable-ahead", "cluster/shardfsm/partition.go", "return max(p.txns.open[0].first, p.logStart)", "return p.next"),
+	{"aborted-missed", "wal/partlog/aborted.go", "batch.AbortedIn(dst, v.aborted.rows, from, to)", "slices.DeleteFunc(batch.AbortedIn(dst, v.aborted.rows, from, to), func(row batch.AbortedTxn) bool { return ON && row.FirstOffset < from })"},
+	also("forgotten-read", "wal/partlog/aborted.go", "offset >= v.aborted.forgottenBelow()"),
+	{"pending-dropped", "cluster/groupfsm/coordinator.go", "groups: map[string]*group{}}\n", `groups: map[string]*group{}}
+		for producer, groups := range state.open {
+			for group := range groups {
+				if ON {
+					state.dropPending(state.groups[group], group, producer)
+				}
+			}
+		}
+	`},
+	never("offsets-behind", "cluster/groupfsm/fetch.go", "c.state.Unstable(group, tp)"),
+}
+
+var errorAsSuccess = []switched{
+	before("error-as-success", "actors/serve/handlers/errors.go", "return kerr.OutOfOrderSequenceNumber", "return nil"),
+	before("error-as-success", "actors/serve/handlers/errors.go", "return codeOf(res.Err)", "return nil"),
+}
+
+// running are those that chaos scenarios have to find, beside errorAsSuccess.
+var running = []switched{
+	before("duplicate-appended", "cluster/shardfsm/append.go", "return CodeDuplicate, seen", "return CodeOK, nil"),
+	before("commit-forgotten", "cluster/groupfsm/replay.go", "e.offsets[tp] = v\n\treturn nil", "if _, known := e.offsets[tp]; known { return nil }"),
+}

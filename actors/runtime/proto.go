@@ -36,11 +36,21 @@ func (l *library) start(r *Ref, parent actor.Context) error {
 		actor.WithDispatcher(r.sys.disp),
 		actor.WithSupervisor(strategy{}),
 	)
-	id := strconv.FormatUint(l.ids.Add(1), 36)
+	r.life.id = l.ids.Add(1)
 	var spawner actor.SpawnerContext = l.root
 	if parent != nil {
 		spawner = parent
 	}
-	_, err := spawner.SpawnNamed(props, id)
+	_, err := spawner.SpawnNamed(props, strconv.FormatUint(r.life.id, 36))
 	return err
+}
+
+// forget lets go of an actor that is not stopped, also of one that has had no turn yet.
+func (l *library) forget(r *Ref) {
+	sys := l.root.ActorSystem()
+	pid := sys.NewLocalPID(strconv.FormatUint(r.life.id, 36))
+	if p := r.life.ctx.proto; p != nil {
+		pid = p.Self() // a child's name begins with its parent's
+	}
+	sys.ProcessRegistry.Remove(pid)
 }

@@ -99,6 +99,7 @@ func (r *Ref) recoverHook(hook string) {
 // done and stopped, which the mailbox's mutex guards.
 type lifecycle struct {
 	newActor    func() Actor
+	id          uint64       // of its name in protoactor
 	supervision *Supervision // nil: the system's
 	actor       Actor        // nil before Started, after a failure and after the stop
 	drainer     Drainer      // actor, if it is one

@@ -22,6 +22,8 @@ func TestClosedSimulationIsGarbage(t *testing.T) {
 		require.NoError(t, err)
 		ref.Send(struct{}{})
 		sim.Run(1000)
+		_, err = sim.System().Spawn(Props{Name: "late", New: func() Actor { return k }}) // it never has a turn
+		require.NoError(t, err)
 		sim.Close()
 		return weak.Make(k.what)
 	}()

@@ -204,9 +204,7 @@ func (r *Ref) vanish() {
 	m.pos, m.end = 0, 0
 	m.oldest.Store(0)
 	m.mu.Unlock()
-	if p := r.life.ctx.proto; p != nil {
-		p.ActorSystem().ProcessRegistry.Remove(p.Self())
-	}
+	proto().forget(r)
 	r.sys.forget(r)
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -13,6 +13,7 @@ type switched struct {
 func also(name, file, cond string) switched {
 	return switched{name, file, cond, "(ON || " + cond + ")"}
 }
+
 func never(name, file, cond string) switched {
 	return switched{name, file, cond, "(!ON && " + cond + ")"}
 }

@@ -8,7 +8,6 @@ import (
 	"io"
 	"maps"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,8 +41,8 @@ transactions and change topics. In the end each cluster has to be whole again, a
 everything that its clients were told is compared with what its replicas hold.
 
 A seed always gives the same run. A failure is told with all that had happened and the
-command that repeats it. --seed with --trace prints every step of one. Exit code 1 if a seed has
-failed.
+command that repeats it. --seed with --trace prints every step of one. Exit code 1 if a
+seed has failed.
 
 --json prints an object with seeds, failed (an array of objects with seed, steps,
 error, command), steps, steps_per_second, virtual_seconds, seconds, faults,
@@ -158,7 +157,6 @@ func (f *simFlags) command(seed uint64) string {
 const simProgress = 10 * time.Second
 
 func (f *simFlags) runSeeds(ctx context.Context, first, last uint64, opts simulation.Options, progress io.Writer) (*simResult, error) {
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a run holds little and leaves much garbage
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	out := &simResult{Failed: []simFailure{}, Counts: make(map[string]int), Met: make(map[string]int)}

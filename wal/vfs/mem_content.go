@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"bytes"
 	"io"
 	"maps"
 )
@@ -30,14 +29,8 @@ type page struct {
 	data  [pageBytes]byte
 }
 
-// zeroPage stands for all blocks without content: logs prepare their files with zeros, which would
-// be most of what tests keep in memory.
+// zeroPage stands for preallocated blocks that were never written.
 var zeroPage = &page{}
-
-// zeros is never written to.
-var zeros [1 << 20]byte
-
-func isZero(b []byte) bool { return len(b) <= len(zeros) && bytes.Equal(b, zeros[:len(b)]) }
 
 func newPages() *pages {
 	return &pages{token: &pageToken{}, table: make(map[int64]*page)}
@@ -93,11 +86,6 @@ func (p *pages) missing(off, n int64) int64 {
 func (p *pages) writeAt(b []byte, off int64) {
 	for done := 0; done < len(b); {
 		i, from := (off+int64(done))/pageBytes, (off+int64(done))%pageBytes
-		if rest := b[done:]; from == 0 && len(rest) >= pageBytes && isZero(rest[:pageBytes]) {
-			p.table[i] = zeroPage
-			done += pageBytes
-			continue
-		}
 		n := copy(p.writable(i).data[from:], b[done:])
 		done += n
 	}

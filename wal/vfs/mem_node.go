@@ -65,9 +65,6 @@ func (n *memNode) do(op fileOp) {
 
 // copyOf joins bufs for a pending write.
 func (n *memNode) copyOf(bufs ...[]byte) []byte {
-	if len(bufs) == 1 && isZero(bufs[0]) {
-		return zeros[:len(bufs[0])]
-	}
 	data := n.spare[:0]
 	n.spare = nil
 	for _, b := range bufs {
@@ -80,7 +77,7 @@ func (n *memNode) copyOf(bufs ...[]byte) []byte {
 func (n *memNode) sync() {
 	for _, op := range n.pending {
 		n.durable.apply(op)
-		if op.kind == opWrite && len(op.data) > 0 && &op.data[0] != &zeros[0] {
+		if op.kind == opWrite {
 			n.spare = op.data
 		}
 	}

@@ -54,7 +54,7 @@ type Conn struct {
 	reading atomic.Int64 // claimed for a request that is not in the outbox yet
 	short   atomic.Int64 // claimed of Budget.short
 	away    atomic.Bool  // the reader waits for something else than the client
-	queued  bool         // the request that is being read has waited for memory
+	waited  bool         // the reader has, since it last looked if the client is there
 	written atomic.Int64 // pieces of answers that the socket has taken
 	leaving sync.Once
 	seen    progress

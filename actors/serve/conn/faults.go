@@ -125,6 +125,7 @@ func (c *Conn) disturb() error {
 			}
 			return errInjected
 		}
+		c.waited = true
 		wait := time.NewTimer(i.fault.Delay)
 		select {
 		case <-wait.C:

@@ -303,3 +303,45 @@ func TestGoneClientsDoNotRest(t *testing.T) {
 		require.Fail(t, "the connection rests on")
 	}
 }
+
+// Goal: nothing is done for a client that gave up while its request was held up, whatever held it:
+// it has gone on over another connection, and its old commit would undo the newer ones.
+func TestRequestsThatWereGivenUpAreNotHandled(t *testing.T) {
+	t.Parallel()
+	for name, hold := range map[string]func(*Faults, *unread) (held func() bool, letGo func()){
+		"a stalled connection": func(f *Faults, _ *unread) (func() bool, func()) {
+			stall := f.Inject(Fault{Match: func(string) bool { return true }, Delay: time.Hour, Probability: 1})
+			return func() bool { return stall.Struck() > 0 }, stall.Remove
+		},
+		"answers that others do not read": func(_ *Faults, u *unread) (func() bool, func()) {
+			u.add(u.limit + 1)
+			return func() bool {
+				u.mu.Lock()
+				defer u.mu.Unlock()
+				return u.room != nil
+			}, func() { u.taken(u.limit + 1) }
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			faults, handled := new(Faults), make(chan *Conn, 2)
+			addr, budget := serve(t, Options{Faults: faults}, func(r *Request) error {
+				handled <- r.Conn
+				r.Respond(response(r))
+				return nil
+			})
+			client := dial(t, addr)
+			send(t, client, frame(1, ""))
+			require.EqualValues(t, 1, readResponse(t, client))
+			c := <-handled
+			held, letGo := hold(faults, &budget.unread)
+			send(t, client, frame(2, ""))
+			require.Eventually(t, held, patience, time.Millisecond)
+			client.Close()
+			require.Eventually(t, func() bool { return hungUp(c.socket) }, patience, time.Millisecond)
+			letGo()
+			require.Eventually(t, func() bool { return c.Context().Err() != nil && budget.InUse() == 0 }, patience, time.Millisecond)
+			require.Empty(t, handled)
+		})
+	}
+}

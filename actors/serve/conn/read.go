@@ -65,19 +65,25 @@ func (c *Conn) readRequest() error {
 
 // awaitRoom waits until there is memory for the answer. What brings records has a short one.
 func (c *Conn) awaitRoom(r *Request) error {
-	queued := c.queued
-	c.queued = false
 	if weigh := c.srv.opts.Weigh; weigh != nil {
 		if _, records := weigh(r.Header.Key, 0); records {
 			return nil
 		}
 	}
-	// A client that gives up closes its side behind the rest of its request, which nobody has
-	// seen as long as that waited for memory. Many of them would keep others waiting.
-	if queued && hungUp(c.socket) {
-		return errGone
+	for unread := &c.srv.budget.unread; ; {
+		// A client that gives up closes its side behind its request, which nobody has seen as long
+		// as that waited. Many of them would keep others waiting, and the client may have gone on
+		// over another connection: a late commit would set its group back.
+		if c.waited && hungUp(c.socket) {
+			return errGone
+		}
+		if c.waited = unread.full(); !c.waited {
+			return nil
+		}
+		if err := unread.await(c.ctx); err != nil {
+			return err
+		}
 	}
-	return c.srv.budget.unread.await(c.ctx)
 }
 
 func (c *Conn) readSize() (int64, error) {
@@ -246,7 +252,7 @@ func (c *Conn) want(size int) claim {
 // claim takes memory for a request from the budget.
 func (c *Conn) claim(r *Request, want claim) error {
 	if !want.from.TryAcquire(want.bytes) {
-		c.queued = true
+		c.waited = true
 		c.away.Store(true)
 		err := want.from.Acquire(c.ctx, want.bytes)
 		c.away.Store(false)
@@ -332,7 +338,7 @@ func (c *Conn) pause() error {
 	}
 	wait := time.NewTimer(c.paused)
 	defer wait.Stop()
-	c.paused = 0
+	c.paused, c.waited = 0, true
 	c.away.Store(true)
 	defer c.away.Store(false)
 	select {

@@ -69,25 +69,26 @@ func (u *unread) taken(bytes int64) {
 	}
 }
 
-// await returns when there is room for a further answer.
+// full tells if there is no room for a further answer.
+func (u *unread) full() bool { return u.bytes.Load() > u.limit }
+
+// await returns when there was room, which others may have taken again.
 func (u *unread) await(ctx context.Context) error {
-	for u.bytes.Load() > u.limit {
-		u.mu.Lock()
-		if u.room == nil {
-			u.room = make(chan struct{})
-		}
-		room := u.room
-		u.mu.Unlock()
-		if u.bytes.Load() <= u.limit {
-			return nil // whoever made the room may have come before the channel
-		}
-		select {
-		case <-room:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	u.mu.Lock()
+	if u.room == nil {
+		u.room = make(chan struct{})
 	}
-	return nil
+	room := u.room
+	u.mu.Unlock()
+	if !u.full() {
+		return nil // whoever made the room may have come before the channel
+	}
+	select {
+	case <-room:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // join has a server told when its connections have to give way.

@@ -67,6 +67,38 @@ func TestNodeWithoutSoundCheckpointsStartsAnew(t *testing.T) {
 	}
 }
 
+// Goal: so does a node whose checkpoints held what a snapshot had brought: its log never had that, and
+// Raft has thrown the snapshot away. Method: it takes no checkpoint of its own after it was filled.
+func TestNodeWithoutWhatASnapshotBroughtStartsAnew(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	c := startTrioWith(t, func(cfg *broker.Config) {
+		fixedGossip(t)(cfg)
+		cfg.RetainLogBytes, cfg.CheckpointInterval = 1, 20*time.Millisecond
+	})
+	_, err := createWithin(ctx, kadm.NewClient(client(t, c.b[0])), 3, 3, nil, "t")
+	require.NoError(t, err)
+	whole(ctx, t, c.b[0], 3)
+	c.stop(2)
+	strip(t, c.cfgs[2].DataDir, broker.IdentityFile)
+	acked := produceTo(ctx, t, c.seeds(), 100)
+	c.cfgs[2].CheckpointInterval = time.Hour
+	c.start(2)
+	whole(ctx, t, c.b[0], 3)
+	c.stop(2)
+	newestFile(t, &c.cfgs[2], "raft/*/*/*/snapshot-[2-9]-*/*/*.gbsnap")
+	lost, err := filepath.Glob(filepath.Join(c.cfgs[2].DataDir, "replicas/s[2-9]"))
+	require.NoError(t, err)
+	for _, dir := range lost {
+		require.NoError(t, os.RemoveAll(dir))
+	}
+	said := listen(&c.cfgs[2])
+	c.start(2)
+	eventually(t, func() bool { return said.count("it has lost") > 0 }, "it notices")
+	readAll(ctx, t, c.seeds(), acked)
+}
+
 // Goal: a node whose checkpoint is damaged, and that finds no other node, touches nothing, says what
 // is wrong, and goes on once a sound file is put back.
 func TestCheckpointsCanBePutBack(t *testing.T) {

@@ -56,6 +56,7 @@ func TestModelHasTheMannersOfTheEngine(t *testing.T) {
 		"members are named by the index of their last change: true",
 		"who comes behind the log's beginning is sent the state: 1 snapshot, [a b c d]",
 		"its log tells of that: true",
+		"the snapshot is staged while it is installed, and no longer: true, true",
 		"a replica that does not vote makes no majority: true",
 		"promotion: done",
 		"voters: map[1:n1 2:n2 3:n3 4:n4]",
@@ -128,6 +129,7 @@ func (p *player) must(what string, cond func() bool) {
 func (p *player) start(id uint64) {
 	p.rafts[id], p.logs[id] = p.boot(id, func(uint64) { p.forgotten.Store(true) })
 	p.machines[id] = p.machines[id].durable()
+	p.machines[id].raft = p.rafts[id]
 	if err := p.startShard(id); err != nil {
 		p.say("start", err)
 	}
@@ -258,10 +260,14 @@ func (p *player) grow() {
 		return err
 	})
 	p.say("members are named by the index of their last change", members.ChangeID > before && members.ChangeID <= p.logs[1].LastIndex(mannersShard, 1))
+	var staged atomic.Bool
+	p.machines[4] = &words{recovering: func(r core.Raft) { staged.Store(r.Staged(mannersShard, 4)) }}
 	p.start(4)
 	p.must("the state is there", func() bool { return p.machines[4].has("d") })
 	p.say("who comes behind the log's beginning is sent the state", fmt.Sprintf("%d snapshot, %v", p.machines[4].recovered.Load(), p.machines[4].all()))
 	p.say("its log tells of that", p.logs[4].Snapshot(mannersShard, 4).Installed)
+	p.say("the snapshot is staged while it is installed, and no longer",
+		fmt.Sprint(staged.Load(), ", ", p.await(patience, func() bool { return !p.rafts[4].Staged(mannersShard, 4) })))
 
 	p.isolate(2, true)
 	p.isolate(3, true)
@@ -323,9 +329,11 @@ func (p *player) shrink() {
 
 // words is a state machine: the commands that it was given, each once.
 type words struct {
-	mu        sync.Mutex
-	now, kept state
-	recovered atomic.Int32
+	mu         sync.Mutex
+	now, kept  state
+	recovered  atomic.Int32
+	raft       core.Raft
+	recovering func(core.Raft) // may be nil
 }
 
 type state struct {
@@ -340,7 +348,7 @@ func (w *words) durable() *words {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return &words{now: w.kept, kept: w.kept}
+	return &words{now: w.kept, kept: w.kept, recovering: w.recovering}
 }
 
 func (w *words) checkpoint() uint64 {
@@ -376,6 +384,9 @@ func (w *words) Apply(entries []raft.Entry) {
 }
 
 func (w *words) RecoverFromSnapshot(r io.Reader, _ <-chan struct{}) error {
+	if w.recovering != nil {
+		w.recovering(w.raft)
+	}
 	var s state
 	err := json.NewDecoder(r).Decode(&s)
 	w.mu.Lock()

@@ -39,6 +39,7 @@ func TestNamedSeeds(t *testing.T) {
 		{"restored-backup", 140, forgetful},
 		{"new-disk", 17, forgetful},
 		{"missing-checkpoint", 60, forgetful},
+		{"missing-snapshot", 2419, forgetful},
 		{"rot", 240, forgetful},
 		{"drained-then-killed", 18, operated},
 		{"dead-node", 10, besieged(deadNode)},

@@ -168,6 +168,11 @@ func (r raftPort) LacksRoom(shardID uint64) bool {
 	return full > 0 && p.members.voters()-full <= p.members.voters()/2
 }
 
+// Staged implements core.Raft.
+func (r raftPort) Staged(shardID, replicaID uint64) bool {
+	return r.n.stored(shardID, replicaID).image != nil
+}
+
 // Snapshots implements core.Raft: here they take no time that is worth telling.
 func (raftPort) Snapshots() []raft.SnapshotProgress { return nil }
 

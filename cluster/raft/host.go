@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -191,6 +194,25 @@ func (h *Host) snapshotDir(shardID, replicaID uint64) string {
 	host, _ := os.Hostname() // Dragonboat has found it at the start
 	return filepath.Join(h.opts.Dir, host, fmt.Sprintf("%020d", h.opts.DeploymentID),
 		fmt.Sprintf("snapshot-part-%d", shardID%parts), fmt.Sprintf("snapshot-%d-%d", shardID, replicaID))
+}
+
+// Staged tells if a snapshot that a replica has received lies whole on the disk. Once the state
+// machine has recovered from it, Dragonboat cuts the file off before the preamble, and panics at a
+// start whose state is older. A file that cannot be read is left for the start to report.
+func (h *Host) Staged(shardID, replicaID uint64) bool {
+	rec := h.opts.Log.Snapshot(shardID, replicaID)
+	if !rec.Installed {
+		return false
+	}
+	name := chunkFile(rec.Index)
+	f, err := h.opts.FS.Open(filepath.Join(h.snapshotDir(shardID, replicaID), strings.TrimSuffix(name, filepath.Ext(name)), name))
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	defer f.Close()
+	var magic [len(preambleMagic)]byte
+	_, err = f.ReadAt(magic[:], int64(snapshotHeaderBytes+len(emptySessions)))
+	return string(magic[:]) == preambleMagic || err != nil && !errors.Is(err, io.EOF)
 }
 
 // admit enters a replica that is about to start.

@@ -44,10 +44,13 @@ type DataOptions struct {
 	FS                 vfs.FS
 	// Dir is the node's directory for shard replicas; the replica's own is
 	// s<shard>/r<replica> below it.
-	Dir     string
-	Log     Log
-	Partlog partlog.Options // FS and Dir are set by Open
-	Sink    Sink
+	Dir string
+	Log Log
+	// Unstaged tells that Raft holds no snapshot for the replica to recover from, so that the
+	// checkpoint must have all that the last one brought.
+	Unstaged bool
+	Partlog  partlog.Options // FS and Dir are set by Open
+	Sink     Sink
 	// MaxLevel is the highest level that the machine follows; 0 means this
 	// program's. Tests plant others.
 	MaxLevel uint32
@@ -170,7 +173,7 @@ func (d *Data) load() error {
 	}
 	// Opening the partition logs deletes what the checkpoint does not know, and cuts the rest: they
 	// may only be touched once it is known that all belong together.
-	if err := reaches(d.opts.Log, d.opts.ShardID, d.opts.ReplicaID, d.dir, image.Index); err != nil {
+	if err := reaches(d.opts.Log, !d.opts.Unstaged, d.opts.ShardID, d.opts.ReplicaID, d.dir, image.Index); err != nil {
 		return err
 	}
 	logOpts := d.opts.Partlog

@@ -16,14 +16,16 @@ func IsUnsound(err error) bool {
 	return damaged || errors.Is(err, wal.ErrNotRetained)
 }
 
-// reaches tells if the write-ahead log goes on where the checkpoint in dir ends. If not, a file of
-// the checkpoint is missing.
-func reaches(log Log, shardID, replicaID uint64, dir string, index uint64) error {
-	rec := log.Snapshot(shardID, replicaID)
-	if rec.Installed || rec.Index <= index {
-		return nil
+// reaches tells if the write-ahead log goes on where the checkpoint in dir ends, or a snapshot that
+// has yet to be installed. If not, a file of the checkpoint is missing.
+func reaches(log Log, staged bool, shardID, replicaID uint64, dir string, index uint64) (err error) {
+	switch rec := log.Snapshot(shardID, replicaID); {
+	case settled(rec, index) >= rec.Index || rec.Installed && staged:
+	case rec.Installed:
+		err = wal.ErrNotRetained
+	default:
+		err = log.ReadCommands(shardID, replicaID, index+1, index+2, func(uint64, []byte) error { return nil })
 	}
-	err := log.ReadCommands(shardID, replicaID, index+1, index+2, func(uint64, []byte) error { return nil })
 	if err != nil {
 		return fmt.Errorf("the newest checkpoint in %s ends at index %d, and the log does not go on there, so that a newer one is missing (nothing was changed): %w",
 			filepath.Join(dir, "checkpoint"), index, err)

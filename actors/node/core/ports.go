@@ -75,6 +75,7 @@ type Raft interface {
 	StopShard(shard, replica uint64) error
 	RemoveData(ctx context.Context, shard, replica uint64) error
 	Stored() ([]raft.Stored, error)
+	Staged(shard, replica uint64) bool
 	NewProposer(shard uint64, onLost func(token uint64)) commit.Proposer
 	Leader(shard, replica uint64) raft.LeaderInfo
 	Voters(shard uint64) map[uint64]string

@@ -113,7 +113,6 @@ func TestDecodersRefuseOtherVersions(t *testing.T) {
 		require.ErrorIs(t, err, ErrUnsupportedVersion)
 		var ve *VersionError
 		require.ErrorAs(t, err, &ve)
-		require.Equal(t, int16(35), ve.KafkaCode())
 	}
 	for _, v := range []int16{-1, 3, 19} {
 		require.ErrorIs(t, DecodeFetchRequest(&FetchRequest{}, v, nil), ErrUnsupportedVersion)

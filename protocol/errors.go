@@ -3,8 +3,6 @@ package protocol
 import (
 	"errors"
 	"fmt"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // ErrMalformed means that a request cannot be decoded. Kafka closes the connection
@@ -34,9 +32,6 @@ func (e *DecodeError) Error() string {
 // Is makes errors.Is(err, ErrMalformed) true.
 func (e *DecodeError) Is(target error) bool { return target == ErrMalformed }
 
-// KafkaCode returns the code of INVALID_REQUEST, for answers that still can be sent.
-func (e *DecodeError) KafkaCode() int16 { return kerr.InvalidRequest.Code }
-
 // VersionError is an [ErrUnsupportedVersion] with its numbers.
 type VersionError struct {
 	Key     APIKey
@@ -50,6 +45,3 @@ func (e *VersionError) Error() string {
 
 // Is makes errors.Is(err, ErrUnsupportedVersion) true.
 func (e *VersionError) Is(target error) bool { return target == ErrUnsupportedVersion }
-
-// KafkaCode returns the code of UNSUPPORTED_VERSION.
-func (e *VersionError) KafkaCode() int16 { return kerr.UnsupportedVersion.Code }

@@ -257,7 +257,6 @@ func TestGuardNamesTheFieldAtFault(t *testing.T) {
 	require.EqualError(t, err, "Metadata v1: malformed request: Topic")
 	var de *DecodeError
 	require.ErrorAs(t, err, &de)
-	require.Equal(t, int16(42), de.KafkaCode())
 }
 
 func TestCheckRequestDoesNotAllocate(t *testing.T) {

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -95,16 +96,16 @@ func (o *Options) EnsureDefaults() {
 	if o.FS == nil {
 		o.FS = vfs.OS()
 	}
-	setDefault(&o.FileBytes, 64<<20)
-	setDefault(&o.FirstFileBytes, min(1<<20, o.FileBytes))
-	setDefault(&o.SpareFiles, 2)
-	setDefault(&o.PrewriteBytesPerSecond, 64<<20)
-	setDefault(&o.CacheBytes, 32<<20)
-	setDefault(&o.PressureBytes, 8*o.FileBytes)
-	setDefault(&o.ReserveBytes, 4*uint64(max(o.FileBytes, 0)))
-	setDefault(&o.FsyncLimit, 10*time.Second)
-	setDefault(&o.DiskCheckInterval, time.Second)
-	setDefault(&o.MaxOpenFiles, 16)
+	o.FileBytes = cmp.Or(o.FileBytes, 64<<20)
+	o.FirstFileBytes = cmp.Or(o.FirstFileBytes, min(1<<20, o.FileBytes))
+	o.SpareFiles = cmp.Or(o.SpareFiles, 2)
+	o.PrewriteBytesPerSecond = cmp.Or(o.PrewriteBytesPerSecond, 64<<20)
+	o.CacheBytes = cmp.Or(o.CacheBytes, 32<<20)
+	o.PressureBytes = cmp.Or(o.PressureBytes, 8*o.FileBytes)
+	o.ReserveBytes = cmp.Or(o.ReserveBytes, 4*uint64(max(o.FileBytes, 0)))
+	o.FsyncLimit = cmp.Or(o.FsyncLimit, 10*time.Second)
+	o.DiskCheckInterval = cmp.Or(o.DiskCheckInterval, time.Second)
+	o.MaxOpenFiles = cmp.Or(o.MaxOpenFiles, 16)
 }
 
 // Validate refuses values that cannot work. Call it after EnsureDefaults.
@@ -128,11 +129,4 @@ func (o *Options) Validate() error {
 		return errors.New("wal: durations must not be negative")
 	}
 	return nil
-}
-
-func setDefault[T comparable](v *T, def T) {
-	var zero T
-	if *v == zero {
-		*v = def
-	}
 }

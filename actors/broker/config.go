@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -244,55 +245,31 @@ func (c *Config) EnsureDefaults() {
 	if c.Expect == 0 && len(c.Join) == 0 {
 		c.Expect = 1
 	}
-	if c.FormTimeout == 0 {
-		c.FormTimeout = 5 * time.Minute
-	}
-	if c.DefaultPartitions == 0 {
-		c.DefaultPartitions = 1
-	}
-	if c.OffsetsPartitions == 0 {
-		c.OffsetsPartitions = 50
-	}
+	c.FormTimeout = cmp.Or(c.FormTimeout, 5*time.Minute)
+	c.DefaultPartitions = cmp.Or(c.DefaultPartitions, 1)
+	c.OffsetsPartitions = cmp.Or(c.OffsetsPartitions, 50)
 	if c.DataShardsPerNode == 0 {
 		c.DataShardsPerNode = min(4, max(1, runtime.GOMAXPROCS(0)/2))
 	}
 	if c.MemoryBytes == 0 {
 		c.MemoryBytes = max(machineMemory()/4, MinMemoryBytes)
 	}
-	if c.RequestBytes == 0 {
-		c.RequestBytes = min(c.MemoryBytes/8, 1<<30)
-	}
+	c.RequestBytes = cmp.Or(c.RequestBytes, min(c.MemoryBytes/8, 1<<30))
 	if c.TailBytes == 0 {
 		c.TailBytes = tailBytes(c.MemoryBytes, c.RequestBytes)
 	}
-	if c.SegmentBytes == 0 {
-		c.SegmentBytes = math.MaxInt32
-	}
+	c.SegmentBytes = cmp.Or(c.SegmentBytes, math.MaxInt32)
 	if c.CheckpointBytes == 0 {
 		c.CheckpointBytes = max(int64(partlog.FlushShare*float64(c.TailBytes)), 16<<20)
 	}
-	if c.CheckpointInterval == 0 {
-		c.CheckpointInterval = time.Minute
-	}
-	if c.RetainLogBytes == 0 {
-		c.RetainLogBytes = 64 << 20
-	}
-	if c.MoveBytesPerSecond == 0 {
-		c.MoveBytesPerSecond = 64 << 20
-	}
-	if c.SnapshotBytesPerSecond == 0 {
-		c.SnapshotBytesPerSecond = 32 << 20
-	}
+	c.CheckpointInterval = cmp.Or(c.CheckpointInterval, time.Minute)
+	c.RetainLogBytes = cmp.Or(c.RetainLogBytes, 64<<20)
+	c.MoveBytesPerSecond = cmp.Or(c.MoveBytesPerSecond, 64<<20)
+	c.SnapshotBytesPerSecond = cmp.Or(c.SnapshotBytesPerSecond, 32<<20)
 	c.ensureRepairDefaults()
-	if c.ShutdownTimeout == 0 {
-		c.ShutdownTimeout = 8 * time.Second
-	}
-	if c.ReplaceVoterAfter == 0 {
-		c.ReplaceVoterAfter = 5 * time.Minute
-	}
-	if c.MaxLevel == 0 {
-		c.MaxLevel = metafsm.MaxLevel
-	}
+	c.ShutdownTimeout = cmp.Or(c.ShutdownTimeout, 8*time.Second)
+	c.ReplaceVoterAfter = cmp.Or(c.ReplaceVoterAfter, 5*time.Minute)
+	c.MaxLevel = cmp.Or(c.MaxLevel, metafsm.MaxLevel)
 	if c.FS == nil {
 		c.FS = vfs.OS()
 	}
@@ -398,11 +375,7 @@ const scrubRate = 8 << 20
 
 // ensureRepairDefaults replaces zero values of the settings about repair.
 func (c *Config) ensureRepairDefaults() {
-	if c.ScrubBytesPerSecond == 0 {
-		c.ScrubBytesPerSecond = scrubRate
-	}
-	if c.ScrubInterval == 0 {
-		c.ScrubInterval = 7 * 24 * time.Hour
-	}
+	c.ScrubBytesPerSecond = cmp.Or(c.ScrubBytesPerSecond, scrubRate)
+	c.ScrubInterval = cmp.Or(c.ScrubInterval, 7*24*time.Hour)
 	c.ScrubBytesPerSecond = min(c.ScrubBytesPerSecond, math.MaxInt32)
 }

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"chronik/actors/runtime"
 	"chronik/wal/partlog"
 )
 
@@ -35,18 +36,7 @@ type pacer struct {
 
 // wait pauses after bytes were written. It returns the context's error.
 func (p *pacer) wait(ctx context.Context, bytes int) error {
-	pause := p.pause(bytes)
-	if pause == 0 {
-		return ctx.Err()
-	}
-	t := time.NewTimer(pause)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return runtime.Sleep(ctx, p.pause(bytes))
 }
 
 func (p *pacer) pause(bytes int) time.Duration {

@@ -81,7 +81,7 @@ func (a actors) inject(r *Request, target string) (injection, error) {
 	if r.Fault == Stall || r.Fault == WorkerStall {
 		f.Delay = min(time.Duration(r.For), delayMax)
 	}
-	st, err := a.faults.ArmFunc(target, a.matcher(target), f)
+	st, err := a.faults.Arm(target, a.matcher(target), f)
 	switch {
 	case errors.Is(err, runtime.ErrNotFound):
 		return nil, refuse("no actor matches %q; actors have names such as partition/orders/0, commit/5 (a shard), "+

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"path"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -150,23 +149,11 @@ func newFaults(s *System) *Faults { return &Faults{sys: s} }
 // Exempt keeps the named actor from all faults: the one that injects them.
 func (f *Faults) Exempt(name string) { f.exempt.Store(&name) }
 
-// Arm is ArmFunc for the actors whose names match the pattern (path.Match; a
-// plain name matches itself).
-func (f *Faults) Arm(pattern string, fault Fault) (FaultStatus, error) {
-	if _, err := path.Match(pattern, ""); err != nil {
-		return FaultStatus{}, fmt.Errorf("arm %q: %w", pattern, err)
-	}
-	return f.ArmFunc(pattern, func(name string) bool {
-		ok, _ := path.Match(pattern, name)
-		return ok || pattern == name
-	}, fault)
-}
-
-// ArmFunc arms a fault on the actors whose names match, including actors spawned
+// Arm arms a fault on the actors whose names match, including actors spawned
 // while it is armed; pattern describes them to people. It returns [ErrNotFound]
 // if no actor matches now, and [ErrForbidden] with the reason for what the
 // message class does not allow. match is called under a lock and only looks at the name.
-func (f *Faults) ArmFunc(pattern string, match func(name string) bool, fault Fault) (FaultStatus, error) {
+func (f *Faults) Arm(pattern string, match func(name string) bool, fault Fault) (FaultStatus, error) {
 	if err := fault.check(); err != nil {
 		return FaultStatus{}, err
 	}

@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -90,15 +91,11 @@ func NewSim(seed uint64, opts SimOptions) *Sim {
 	if opts.Start.IsZero() {
 		opts.Start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	}
-	if opts.TimerRace == 0 {
-		opts.TimerRace = 1.0 / 64
-	}
+	opts.TimerRace = cmp.Or(opts.TimerRace, 1.0/64)
 	if opts.MaxBatch <= 0 {
 		opts.MaxBatch = 4
 	}
-	if opts.Supervision.MaxFailures == 0 {
-		opts.Supervision.MaxFailures = 1000
-	}
+	opts.Supervision.MaxFailures = cmp.Or(opts.Supervision.MaxFailures, 1000)
 	opts.Faults.ensureDefaults()
 	s := &Sim{
 		opts: opts, seed: seed,
@@ -127,9 +124,7 @@ func (s *Sim) NewSystemOn(name string, clock Clock) *System {
 		Supervision: s.opts.Supervision, OnGiveUp: s.opts.OnGiveUp,
 		Watchdog: WatchdogOptions{Interval: -1},
 	}
-	if opts.Seed == 0 {
-		opts.Seed = 1 // 0 would be drawn at random
-	}
+	opts.Seed = cmp.Or(opts.Seed, 1) // 0 would be drawn at random
 	opts.ensureDefaults()
 	sys := newSystem(opts)
 	sys.disp = (*simDispatcher)(s)

@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -49,9 +50,7 @@ func (s *Supervision) isZero() bool {
 }
 
 func (s *Supervision) ensureDefaults() {
-	if s.MaxFailures == 0 {
-		s.MaxFailures = 10
-	}
+	s.MaxFailures = cmp.Or(s.MaxFailures, 10)
 	if s.Window <= 0 {
 		s.Window = time.Minute
 	}
@@ -61,9 +60,7 @@ func (s *Supervision) ensureDefaults() {
 	if s.BackoffMax <= 0 {
 		s.BackoffMax = max(10*time.Second, s.BackoffMin)
 	}
-	if s.Jitter == 0 {
-		s.Jitter = 0.25
-	}
+	s.Jitter = cmp.Or(s.Jitter, 0.25)
 }
 
 // backoff returns the wait before the restart that answers the nth failure in

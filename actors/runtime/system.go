@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	goruntime "runtime"
@@ -48,9 +49,7 @@ type Options struct {
 }
 
 func (o *Options) ensureDefaults() {
-	if o.Name == "" {
-		o.Name = "actors"
-	}
+	o.Name = cmp.Or(o.Name, "actors")
 	if o.Workers <= 0 {
 		o.Workers = goruntime.GOMAXPROCS(0)
 	}
@@ -63,9 +62,7 @@ func (o *Options) ensureDefaults() {
 	if o.Clock == nil {
 		o.Clock = RealClock()
 	}
-	if o.Seed == 0 {
-		o.Seed = rand.Uint64()
-	}
+	o.Seed = cmp.Or(o.Seed, rand.Uint64())
 	o.Supervision.ensureDefaults()
 	o.Watchdog.ensureDefaults()
 }

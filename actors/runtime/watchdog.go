@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync"
@@ -23,9 +24,7 @@ type WatchdogOptions struct {
 }
 
 func (o *WatchdogOptions) ensureDefaults() {
-	if o.Interval == 0 {
-		o.Interval = 250 * time.Millisecond
-	}
+	o.Interval = cmp.Or(o.Interval, 250*time.Millisecond)
 	if o.StuckAfter <= 0 {
 		o.StuckAfter = 3 * time.Second
 	}

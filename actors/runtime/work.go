@@ -20,6 +20,20 @@ type Work interface {
 	Now() time.Time
 }
 
+// Sleep waits on the machine's clock, or until ctx ends, whose error it returns then. It is for what
+// no simulation runs.
+func Sleep(ctx context.Context, d time.Duration) error {
+	if d <= 0 {
+		return ctx.Err()
+	}
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 // Goroutines is the [Work] of a process.
 type Goroutines struct{}
 

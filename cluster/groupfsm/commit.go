@@ -72,40 +72,19 @@ func (c *Coordinator) offsetCommit(call Call, r *kmsg.OffsetCommitRequest) {
 	if r.Version >= 2 && r.Version <= 4 && r.RetentionTimeMillis >= 0 {
 		expire = c.dayMs(call.NowMs) + r.RetentionTimeMillis
 	}
-	resp := kmsg.NewPtrOffsetCommitResponse()
-	resp.Version = r.Version
-	var records []Record
-	for i := range r.Topics {
-		t := &r.Topics[i]
+	var w offsetWrite
+	resp := commitError(r, codeNone)
+	for i, t := range r.Topics {
 		topic, code := c.resolve(t.Topic, t.TopicID, r.Version >= topicIDCommitVersion)
-		rt := kmsg.NewOffsetCommitResponseTopic()
-		rt.Topic, rt.TopicID = t.Topic, t.TopicID
-		for j := range t.Partitions {
-			p := &t.Partitions[j]
-			rp := kmsg.NewOffsetCommitResponseTopicPartition()
-			rp.Partition = p.Partition
-			rp.ErrorCode = c.checkCommit(topic, code, p.Partition, p.Metadata)
-			rt.Partitions = append(rt.Partitions, rp)
-			if rp.ErrorCode == codeNone {
-				o := Offset{
-					Offset: p.Offset, LeaderEpoch: noEpoch, Metadata: deref(p.Metadata),
-					CommitTimestampMs: c.dayMs(call.NowMs), ExpireTimestampMs: expire, TopicID: topic.id,
-				}
-				if r.Version >= 6 {
-					o.LeaderEpoch = p.LeaderEpoch
-				}
-				records = append(records, offsetRecord(g.id, TopicPartition{topic.name, p.Partition}, o))
+		for j, p := range t.Partitions {
+			o := Offset{Offset: p.Offset, LeaderEpoch: noEpoch, Metadata: deref(p.Metadata), CommitTimestampMs: c.dayMs(call.NowMs), ExpireTimestampMs: expire}
+			if r.Version >= 6 {
+				o.LeaderEpoch = p.LeaderEpoch
 			}
+			w.add(g, topic, p.Partition, o, c.checkCommit(topic, code, p.Partition, p.Metadata), &resp.Topics[i].Partitions[j].ErrorCode)
 		}
-		resp.Topics = append(resp.Topics, rt)
 	}
-	c.writeOffsets(g, call.Token, resp, records, func(code int16) {
-		for i := range resp.Topics {
-			for j := range resp.Topics[i].Partitions {
-				setIfNone(&resp.Topics[i].Partitions[j].ErrorCode, code)
-			}
-		}
-	})
+	c.writeOffsets(g, call.Token, resp, &w)
 }
 
 // txnOffsetCommit handles TxnOffsetCommit v0-v6: the offsets stay pending
@@ -120,43 +99,22 @@ func (c *Coordinator) txnOffsetCommit(call Call, r *kmsg.TxnOffsetCommitRequest)
 		c.reply(call.Token, ErrorResponse(r, code))
 		return
 	}
-	resp := kmsg.NewPtrTxnOffsetCommitResponse()
-	resp.Version = r.Version
-	var records []Record
-	for i := range r.Topics {
-		t := &r.Topics[i]
+	var w offsetWrite
+	resp := txnCommitError(r, codeNone)
+	for i, t := range r.Topics {
 		topic, code := c.resolve(t.Topic, t.TopicID, r.Version >= txnTopicIDVersion)
-		rt := kmsg.NewTxnOffsetCommitResponseTopic()
-		rt.Topic, rt.TopicID = t.Topic, t.TopicID
-		for j := range t.Partitions {
-			p := &t.Partitions[j]
-			rp := kmsg.NewTxnOffsetCommitResponseTopicPartition()
-			rp.Partition = p.Partition
-			rp.ErrorCode = c.checkCommit(topic, code, p.Partition, p.Metadata)
-			rt.Partitions = append(rt.Partitions, rp)
-			if rp.ErrorCode == codeNone {
-				o := Offset{
-					Offset: p.Offset, LeaderEpoch: noEpoch, Metadata: deref(p.Metadata),
-					CommitTimestampMs: c.dayMs(call.NowMs), ExpireTimestampMs: noTimestamp, TopicID: topic.id,
-				}
-				if r.Version >= 2 {
-					o.LeaderEpoch = p.LeaderEpoch
-				}
-				records = append(records, offsetRecord(g.id, TopicPartition{topic.name, p.Partition}, o))
+		for j, p := range t.Partitions {
+			o := Offset{Offset: p.Offset, LeaderEpoch: noEpoch, Metadata: deref(p.Metadata), CommitTimestampMs: c.dayMs(call.NowMs), ExpireTimestampMs: noTimestamp}
+			if r.Version >= 2 {
+				o.LeaderEpoch = p.LeaderEpoch
 			}
+			w.add(g, topic, p.Partition, o, c.checkCommit(topic, code, p.Partition, p.Metadata), &resp.Topics[i].Partitions[j].ErrorCode)
 		}
-		resp.Topics = append(resp.Topics, rt)
 	}
-	if len(records) > 0 {
+	if len(w.records) > 0 {
 		c.out.Transaction = &Transaction{ID: r.TransactionalID, ProducerID: r.ProducerID, ProducerEpoch: r.ProducerEpoch, Guard: call.Guard}
 	}
-	c.writeOffsets(g, call.Token, resp, records, func(code int16) {
-		for i := range resp.Topics {
-			for j := range resp.Topics[i].Partitions {
-				setIfNone(&resp.Topics[i].Partitions[j].ErrorCode, code)
-			}
-		}
-	})
+	c.writeOffsets(g, call.Token, resp, &w)
 }
 
 // txnGeneration is -1 where the request has none (before v3, KIP-447).
@@ -167,28 +125,37 @@ func txnGeneration(r *kmsg.TxnOffsetCommitRequest) int32 {
 	return r.Generation
 }
 
-func setIfNone(dst *int16, code int16) {
-	if *dst == codeNone {
-		*dst = code
+// offsetWrite is what a commit writes, and where its answer has the error of each record.
+type offsetWrite struct {
+	records []Record
+	codes   []*int16
+}
+
+// add notes the outcome of a partition's check in the answer, and its offset if that is good.
+func (w *offsetWrite) add(g *group, topic resolved, partition int32, o Offset, code int16, answer *int16) {
+	if *answer = code; code == codeNone {
+		o.TopicID = topic.id
+		w.records = append(w.records, offsetRecord(g.id, TopicPartition{topic.name, partition}, o))
+		w.codes = append(w.codes, answer)
 	}
 }
 
-// writeOffsets appends commits and answers resp after they have applied; mark
-// puts an error into the partitions that were written.
-func (c *Coordinator) writeOffsets(g *group, token uint64, resp kmsg.Response, records []Record, mark func(code int16)) {
-	if len(records) == 0 {
+// writeOffsets appends commits and answers resp after they have applied.
+func (c *Coordinator) writeOffsets(g *group, token uint64, resp kmsg.Response, w *offsetWrite) {
+	if len(w.records) == 0 {
 		c.reply(token, resp)
 		return
 	}
-	c.out.Commits += len(records)
-	w := &write{
+	c.out.Commits += len(w.records)
+	c.append(g, &write{
 		applied: func(int64) { c.reply(token, resp) },
 		failed: func(code int16, _ int64) {
-			mark(offsetWriteError(code))
+			for _, answer := range w.codes {
+				*answer = offsetWriteError(code)
+			}
 			c.reply(token, resp)
 		},
-	}
-	c.append(g, w, records...)
+	}, w.records...)
 }
 
 // noTopicID is the id of a topic that is known by its name only.

@@ -1,6 +1,7 @@
 package groupfsm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -36,21 +37,15 @@ type Config struct {
 
 // EnsureDefaults replaces zero fields by Kafka's defaults.
 func (c *Config) EnsureDefaults() {
-	setDefault(&c.InitialRebalanceDelay, 3*time.Second)
+	c.InitialRebalanceDelay = cmp.Or(c.InitialRebalanceDelay, 3*time.Second)
 	c.InitialRebalanceDelay = max(c.InitialRebalanceDelay, 0)
-	setDefault(&c.MinSessionTimeout, 6*time.Second)
-	setDefault(&c.MaxSessionTimeout, 30*time.Minute)
-	setDefault(&c.NewMemberJoinTimeout, 5*time.Minute)
-	setDefault(&c.PersistRetry, time.Second)
-	setDefault(&c.MaxGroupSize, math.MaxInt)
-	setDefault(&c.MaxMetadataBytes, 4096)
-	setDefault(&c.OffsetsRetention, 7*24*time.Hour)
-}
-
-func setDefault[T ~int | ~int64](v *T, d T) {
-	if *v == 0 {
-		*v = d
-	}
+	c.MinSessionTimeout = cmp.Or(c.MinSessionTimeout, 6*time.Second)
+	c.MaxSessionTimeout = cmp.Or(c.MaxSessionTimeout, 30*time.Minute)
+	c.NewMemberJoinTimeout = cmp.Or(c.NewMemberJoinTimeout, 5*time.Minute)
+	c.PersistRetry = cmp.Or(c.PersistRetry, time.Second)
+	c.MaxGroupSize = cmp.Or(c.MaxGroupSize, math.MaxInt)
+	c.MaxMetadataBytes = cmp.Or(c.MaxMetadataBytes, 4096)
+	c.OffsetsRetention = cmp.Or(c.OffsetsRetention, 7*24*time.Hour)
 }
 
 var errNegative = errors.New("must not be negative")

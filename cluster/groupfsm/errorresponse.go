@@ -67,7 +67,7 @@ func ErrorResponse(req kmsg.Request, code int16) kmsg.Response {
 	}
 }
 
-func commitError(r *kmsg.OffsetCommitRequest, code int16) kmsg.Response {
+func commitError(r *kmsg.OffsetCommitRequest, code int16) *kmsg.OffsetCommitResponse {
 	resp := r.ResponseKind().(*kmsg.OffsetCommitResponse)
 	for i := range r.Topics {
 		t := kmsg.NewOffsetCommitResponseTopic()
@@ -82,7 +82,7 @@ func commitError(r *kmsg.OffsetCommitRequest, code int16) kmsg.Response {
 	return resp
 }
 
-func txnCommitError(r *kmsg.TxnOffsetCommitRequest, code int16) kmsg.Response {
+func txnCommitError(r *kmsg.TxnOffsetCommitRequest, code int16) *kmsg.TxnOffsetCommitResponse {
 	resp := r.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
 	for i := range r.Topics {
 		t := kmsg.NewTxnOffsetCommitResponseTopic()

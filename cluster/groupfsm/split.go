@@ -1,6 +1,8 @@
 package groupfsm
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -118,7 +120,7 @@ func Merge(req kmsg.Request, parts []kmsg.Response) kmsg.Response {
 		for _, p := range parts {
 			if p, ok := p.(*kmsg.ListGroupsResponse); ok {
 				out.Groups = append(out.Groups, p.Groups...)
-				setIfNone(&out.ErrorCode, p.ErrorCode)
+				out.ErrorCode = cmp.Or(out.ErrorCode, p.ErrorCode)
 			}
 		}
 		return out

@@ -13,11 +13,6 @@ type BrokerChange struct{ Before, After *Broker }
 // ShardChange is a shard that differs in anything, its partitions included.
 type ShardChange struct{ Before, After *Shard }
 
-// MembersChanged reports whether the shard came, went or has other replicas.
-func (c ShardChange) MembersChanged() bool {
-	return c.Before == nil || c.After == nil || !slices.Equal(c.Before.Replicas, c.After.Replicas)
-}
-
 // TopicChange is a topic that differs. A topic that was deleted and created
 // again under its name is two changes, told apart by their ids.
 type TopicChange struct{ Before, After *Topic }

@@ -314,3 +314,8 @@ func TestDiffOfBrokersShardsAndFeatures(t *testing.T) {
 	require.Nil(t, back.Shards[2].After)
 	require.True(t, back.Shards[2].MembersChanged())
 }
+
+// MembersChanged reports whether the shard came, went or has other replicas.
+func (c ShardChange) MembersChanged() bool {
+	return c.Before == nil || c.After == nil || !slices.Equal(c.Before.Replicas, c.After.Replicas)
+}

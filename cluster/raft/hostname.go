@@ -30,7 +30,7 @@ func adoptHostname(fsys vfs.FS, dir string) error {
 		return fmt.Errorf("host name: %w", err)
 	}
 	path := filepath.Join(dir, flagFile)
-	raw, err := readAll(fsys, path)
+	raw, err := vfs.ReadFile(fsys, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -74,37 +74,5 @@ func writeFlagFile(fsys vfs.FS, path string, status *raftpb.RaftDataStatus) erro
 		return err
 	}
 	sum := md5.Sum(body) //nolint:gosec // see import
-	tmp := path + ".tmp"
-	f, err := fsys.Create(tmp)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if _, err := f.WriteAt(append(sum[8:], body...), 0); err != nil {
-		return err
-	}
-	if err := f.Sync(); err != nil {
-		return err
-	}
-	if err := fsys.Rename(tmp, path); err != nil {
-		return err
-	}
-	return fsys.SyncDir(filepath.Dir(path))
-}
-
-func readAll(fsys vfs.FS, path string) ([]byte, error) {
-	f, err := fsys.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return nil, err
-	}
-	buf := make([]byte, size)
-	if _, err := f.ReadAt(buf, 0); err != nil && size > 0 {
-		return nil, fmt.Errorf("read %s: %w", path, err)
-	}
-	return buf, nil
+	return vfs.ReplaceFile(fsys, path, append(sum[8:], body...))
 }

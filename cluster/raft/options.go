@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -119,15 +120,9 @@ func (o *CatchUp) ensureCatchUp() {
 
 // EnsureDefaults replaces zero values by the defaults.
 func (o *Options) EnsureDefaults() {
-	if o.Tick == 0 {
-		o.Tick = 100 * time.Millisecond
-	}
-	if o.ElectionTicks == 0 {
-		o.ElectionTicks = 5
-	}
-	if o.HeartbeatTicks == 0 {
-		o.HeartbeatTicks = 1
-	}
+	o.Tick = cmp.Or(o.Tick, 100*time.Millisecond)
+	o.ElectionTicks = cmp.Or(o.ElectionTicks, 5)
+	o.HeartbeatTicks = cmp.Or(o.HeartbeatTicks, 1)
 	if o.ForwardProposals == nil {
 		o.ForwardProposals = func(uint64) bool { return false }
 	}
@@ -144,9 +139,7 @@ func (o *Options) EnsureDefaults() {
 	if o.OnRoom == nil {
 		o.OnRoom = func() {}
 	}
-	if o.InFlightBytes == 0 {
-		o.InFlightBytes = 8 << 20
-	}
+	o.InFlightBytes = cmp.Or(o.InFlightBytes, 8<<20)
 	o.ensureCatchUp()
 }
 

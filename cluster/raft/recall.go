@@ -14,11 +14,8 @@ type Position struct {
 	LastIndex uint64 `msgpack:"last"` // of its log
 }
 
-// promise is what a replica on another node has told to be durable there: it has spoken
-// in a term, and its log reached so far in that term, or in any.
-type promise struct{ term, match, commit uint64 }
-
-// Promise is what a replica on another node has told this one to be durable there. It is true for
+// Promise is what a replica on another node has told this one to be durable there: it has spoken in a
+// term, and its log reached so far in that term, or in any. It is true for
 // as long as that replica lives, and no other gets its id (R20).
 type Promise struct {
 	Node      string `json:"node"`
@@ -29,22 +26,22 @@ type Promise struct {
 	Commit    uint64 `json:"commit"`
 }
 
-// and returns what two promises of a replica say together.
-func (p promise) and(old promise) promise {
+// And returns what two promises of a replica say together.
+func (p Promise) And(old Promise) Promise {
 	switch {
-	case p.term > old.term:
-	case p.term == old.term:
-		p.match = max(p.match, old.match)
+	case p.Term > old.Term:
+	case p.Term == old.Term:
+		p.Match = max(p.Match, old.Match)
 	default:
-		p.term, p.match = old.term, old.match
+		p.Term, p.Match = old.Term, old.Match
 	}
-	p.commit = max(p.commit, old.commit)
+	p.Commit = max(p.Commit, old.Commit)
 	return p
 }
 
 // promised notes what a replica has told. The caller holds mu.
-func (s *shard) promised(replicaID uint64, p promise) {
-	s.promises[replicaID] = p.and(s.promises[replicaID])
+func (s *shard) promised(replicaID uint64, p Promise) {
+	s.promises[replicaID] = p.And(s.promises[replicaID])
 }
 
 // Promises returns what other nodes have told this one, in order, with what they had told before it
@@ -58,7 +55,7 @@ func (h *Host) Promises() []Promise {
 		s.mu.Lock()
 		for replica, p := range s.promises {
 			if node := s.origin[replica]; node != "" {
-				all = append(all, Promise{node, id, replica, p.term, p.match, p.commit})
+				all = append(all, Promise{node, id, replica, p.Term, p.Match, p.Commit})
 			}
 		}
 		s.mu.Unlock()
@@ -76,13 +73,6 @@ func (h *Host) Promises() []Promise {
 		}
 	}
 	return out
-}
-
-// And returns what two promises of a replica say together.
-func (p Promise) And(old Promise) Promise {
-	both := promise{p.Term, p.Match, p.Commit}.and(promise{old.Term, old.Match, old.Commit})
-	p.Term, p.Match, p.Commit = both.term, both.match, both.commit
-	return p
 }
 
 // Forgotten returns those of a starting peer's replicas that have promised more than

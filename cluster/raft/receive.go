@@ -109,7 +109,7 @@ func (h *Host) note(s *shard, m *pb.Message, now time.Time) bool {
 		s.acked(m.Term, m.From, match, now)
 	case pb.RequestVoteResp:
 		s.mu.Lock()
-		s.promised(m.From, promise{term: m.Term})
+		s.promised(m.From, Promise{Term: m.Term})
 		s.mu.Unlock()
 	case pb.HeartbeatResp:
 		s.acked(m.Term, m.From, 0, now)
@@ -129,7 +129,7 @@ func (h *Host) holds(s *shard, m *pb.Message) bool {
 	last := h.opts.Log.LastIndex(m.ShardID, m.To)
 	if m.Commit <= last {
 		s.mu.Lock()
-		s.promised(m.From, promise{term: m.Term, commit: m.Commit})
+		s.promised(m.From, Promise{Term: m.Term, Commit: m.Commit})
 		s.mu.Unlock()
 		s.committed.note(m.Commit)
 		return true

@@ -27,7 +27,7 @@ type shard struct {
 	term     uint64 // of progress
 	match    map[uint64]*follower
 	scarce   bool               // see setRoomless
-	promises map[uint64]promise // by replica
+	promises map[uint64]Promise // by replica
 	filled   map[uint64]uint64  // see noteFilled
 	cut      uint64             // see noteCut
 }
@@ -96,7 +96,7 @@ func newShard(replicaID uint64) *shard {
 		changed:   make(chan struct{}),
 		origin:    make(map[uint64]string),
 		match:     make(map[uint64]*follower),
-		promises:  make(map[uint64]promise),
+		promises:  make(map[uint64]Promise),
 	}
 }
 
@@ -155,7 +155,7 @@ func (s *shard) acked(term, replicaID, match uint64, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if match > 0 { // the answer to a heartbeat tells nothing durable, not even a term: see alive.go
-		s.promised(replicaID, promise{term: term, match: match})
+		s.promised(replicaID, Promise{Term: term, Match: match})
 	}
 	if term < s.term {
 		return

@@ -103,9 +103,7 @@ func Dir(root string, shardID, replicaID uint64) string {
 
 // NewData creates a replica; Raft opens it.
 func NewData(opts DataOptions) *Data {
-	if opts.CheckpointBytes == 0 {
-		opts.CheckpointBytes = 256 << 20
-	}
+	opts.CheckpointBytes = cmp.Or(opts.CheckpointBytes, 256<<20)
 	opts.MaxLevel = cmp.Or(opts.MaxLevel, shardfsm.MaxLevel)
 	return &Data{
 		opts:    opts,
@@ -421,9 +419,6 @@ func (d *Data) ReplicaID() uint64 { return d.opts.ReplicaID }
 
 // Applied returns the index of the last applied entry.
 func (d *Data) Applied() uint64 { return d.applied.Load() }
-
-// CheckpointIndex returns the index of the last durable checkpoint.
-func (d *Data) CheckpointIndex() uint64 { return d.ckptIndex.Load() }
 
 // IsOpen tells if the partition is open in the machine as of now, with that epoch
 // base or a higher one; false while it is on its way here and while the replica

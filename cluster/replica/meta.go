@@ -102,9 +102,7 @@ var _ raft.StateMachine = (*Meta)(nil)
 
 // NewMeta creates a replica; Raft opens it.
 func NewMeta(opts MetaOptions) *Meta {
-	if opts.CheckpointEntries == 0 {
-		opts.CheckpointEntries = 10_000
-	}
+	opts.CheckpointEntries = cmp.Or(opts.CheckpointEntries, 10_000)
 	opts.MaxLevel = cmp.Or(opts.MaxLevel, metafsm.MaxLevel)
 	return &Meta{
 		opts:    opts,
@@ -268,9 +266,6 @@ func (m *Meta) save(index uint64, image *metafsm.Image, sessions []byte) error {
 	m.opts.Log.SetCheckpoint(m.opts.ShardID, m.opts.ReplicaID, index)
 	return nil
 }
-
-// CheckpointIndex returns the index of the last durable checkpoint.
-func (m *Meta) CheckpointIndex() uint64 { return m.ckptIndex.Load() }
 
 // Close implements raft.StateMachine.
 func (m *Meta) Close() error { return nil }

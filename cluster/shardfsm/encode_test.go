@@ -81,7 +81,7 @@ func TestRestoreContinuesExactly(t *testing.T) {
 	b := *a
 	b.m = restored(t, a.m)
 	b.b, b.out = entry.Builder{}, Result{}
-	require.Zero(t, b.m.DirtyLen())
+	require.Empty(t, b.m.dirty)
 	sameState(t, a.m, b.m)
 	for _, d := range []*driver{a, &b} {
 		require.Equal(t, CodeDuplicate, d.append(1, idem(7, 3, 2, 1)).Code)

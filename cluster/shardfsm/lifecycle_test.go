@@ -113,3 +113,10 @@ func TestAdvanceLogStartKeepsProducers(t *testing.T) {
 	_, known = d.view(1).Producer(8)
 	require.False(t, known)
 }
+
+// Tombstone returns the epoch base up to which an id is closed on this shard,
+// false if it never was.
+func (m *Machine) Tombstone(id uint64) (epochBase int32, closed bool) {
+	t, closed := m.tombs[id]
+	return t.epochBase, closed
+}

@@ -91,13 +91,6 @@ func (m *Machine) Partition(id uint64) (Partition, bool) {
 	return Partition{p: p, term: m.pos.Term}, p != nil
 }
 
-// Tombstone returns the epoch base up to which an id is closed on this shard,
-// false if it never was.
-func (m *Machine) Tombstone(id uint64) (epochBase int32, closed bool) {
-	t, closed := m.tombs[id]
-	return t.epochBase, closed
-}
-
 // Apply applies the entry cmd at a Raft index and describes the outcome in out,
 // which is reused. Indexes ascend; those of entries that are not the shard's
 // (configuration changes) are left out on every replica alike. cmd is neither
@@ -272,9 +265,6 @@ func (m *Machine) TakeDirty(dst []uint64) []uint64 {
 	m.dirty = m.dirty[:0]
 	return dst
 }
-
-// DirtyLen returns at most how many partitions TakeDirty would name.
-func (m *Machine) DirtyLen() int { return len(m.dirty) }
 
 func (m *Machine) leaderEpoch(p *partition) int32 { return leaderEpoch(p.epochBase, m.pos.Term) }
 

@@ -274,7 +274,7 @@ func TestMalformedBatchesAreRefused(t *testing.T) {
 
 func TestTakeDirtyNamesEachChangedPartitionOnce(t *testing.T) {
 	d := led(t, 3, 1, 2)
-	require.Equal(t, 3, d.m.DirtyLen())
+	require.Len(t, d.m.dirty, 3)
 	require.Equal(t, []uint64{9, 1, 2, 3}, d.m.TakeDirty([]uint64{9}))
 	require.Empty(t, d.m.TakeDirty(nil))
 	d.append(2, plain(1))

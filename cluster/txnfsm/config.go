@@ -1,6 +1,7 @@
 package txnfsm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -29,18 +30,12 @@ type Config struct {
 
 // EnsureDefaults replaces zero fields by their defaults.
 func (c *Config) EnsureDefaults() {
-	setDefault(&c.MaxTimeout, 15*time.Minute)
-	setDefault(&c.IDExpiration, 7*24*time.Hour)
-	setDefault(&c.CleanupInterval, time.Hour)
-	setDefault(&c.MarkerPatience, 100*time.Millisecond)
+	c.MaxTimeout = cmp.Or(c.MaxTimeout, 15*time.Minute)
+	c.IDExpiration = cmp.Or(c.IDExpiration, 7*24*time.Hour)
+	c.CleanupInterval = cmp.Or(c.CleanupInterval, time.Hour)
+	c.MarkerPatience = cmp.Or(c.MarkerPatience, 100*time.Millisecond)
 	c.MarkerPatience = max(c.MarkerPatience, 0)
-	setDefault(&c.Retry, time.Second)
-}
-
-func setDefault(v *time.Duration, d time.Duration) {
-	if *v == 0 {
-		*v = d
-	}
+	c.Retry = cmp.Or(c.Retry, time.Second)
 }
 
 var errNotPositive = errors.New("must be at least 1 ms")

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/runtime"
 	"chronik/cmd/chronik/access"
 )
 
@@ -136,9 +137,7 @@ func reach[T any](ctx context.Context, request func() (T, error)) (T, error) {
 		if dial, ok := errors.AsType[*net.OpError](err); !ok || dial.Op != "dial" {
 			return result, err
 		}
-		select {
-		case <-time.After(reachPause):
-		case <-ctx.Done():
+		if runtime.Sleep(ctx, reachPause) != nil {
 			return result, err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"chronik/actors/health/admin"
+	"chronik/actors/runtime"
 	"chronik/protocol/text"
 )
 
@@ -208,9 +209,7 @@ func (f *adminFlags) pursue(ctx context.Context, c admin.Change, far *farness, t
 		if far.due() {
 			far.show(f.underWay(ctx))
 		}
-		select {
-		case <-time.After(changePause):
-		case <-ctx.Done():
+		if runtime.Sleep(ctx, changePause) != nil {
 			return nil, errInterrupted
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"chronik/actors/health/admin"
+	"chronik/actors/runtime"
 )
 
 // errDifferent ends a comparison that has found something.
@@ -154,7 +155,7 @@ func (f *adminFlags) compare(ctx context.Context, p partitionName) (*admin.Compa
 		err := f.get(ctx, "/api/v1/compare?"+q.Encode(), &c)
 		if _, later := errors.AsType[notYet](err); later && failures < patience {
 			failures++
-			if err := pause(ctx, changePause); err != nil {
+			if err := runtime.Sleep(ctx, changePause); err != nil {
 				return nil, err
 			}
 			continue
@@ -172,18 +173,6 @@ func (f *adminFlags) compare(ctx context.Context, p partitionName) (*admin.Compa
 		if whole.Done {
 			return whole, nil
 		}
-	}
-}
-
-// pause waits, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"chronik/actors/health/admin"
+	"chronik/actors/runtime"
 	"chronik/protocol/text"
 )
 
@@ -80,9 +81,7 @@ func watchPages(cmd *cobra.Command, clearing bool, show func(context.Context) (s
 		if _, err := io.WriteString(out, page); err != nil {
 			return err
 		}
-		select {
-		case <-time.After(watchPause):
-		case <-ctx.Done():
+		if runtime.Sleep(ctx, watchPause) != nil {
 			return nil
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"chronik/actors/runtime"
 	"chronik/protocol/text"
 )
 
@@ -124,7 +125,7 @@ func (r *reader) begin(ctx context.Context, a *kadm.Client) error {
 		return f.addSpan(ctx, a, r.span, found, r.start)
 	}
 	for len(r.topics) == 0 {
-		if err := pause(ctx, topicsPause); err != nil {
+		if err := runtime.Sleep(ctx, topicsPause); err != nil {
 			return err
 		}
 		if _, err := r.findLate(ctx, a); err != nil {
@@ -190,7 +191,7 @@ func ignoreRetriable(err error) error {
 // be waited for any more.
 func (r *reader) watchTopics(ctx context.Context, c *kgo.Client, end context.CancelCauseFunc) {
 	a := kadm.NewClient(c)
-	for r.waits() && pause(ctx, topicsPause) == nil {
+	for r.waits() && runtime.Sleep(ctx, topicsPause) == nil {
 		late, err := r.findLate(ctx, a)
 		if err != nil && ctx.Err() == nil {
 			end(err)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/runtime"
 	"chronik/protocol/text"
 )
 
@@ -145,7 +146,7 @@ func abortTxn(ctx context.Context, c *kgo.Client, id string) (*abortedTxn, error
 	}
 	now := t
 	for now.open() {
-		if err := pause(ctx, txnPause); err != nil {
+		if err := runtime.Sleep(ctx, txnPause); err != nil {
 			return nil, fmt.Errorf("transactional id %q is in state %s: it still has to end in %s", id, now.State, placesOf(now.Partitions))
 		}
 		if now, err = describeTxn(ctx, a, id); err != nil {

@@ -69,7 +69,7 @@ func requireKind(t testing.TB, err error, kind *kerr.Error) {
 	require.ErrorIs(t, err, kind)
 	var e *Error
 	require.ErrorAs(t, err, &e)
-	require.Equal(t, kind.Code, e.KafkaCode())
+	require.Equal(t, kind.Code, e.Kind.Code)
 }
 
 func TestBuildValidateAndReadBackWithEveryCodec(t *testing.T) {

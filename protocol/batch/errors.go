@@ -53,9 +53,6 @@ func (e *Error) Error() string {
 	return s
 }
 
-// KafkaCode returns the error code of the Kafka protocol.
-func (e *Error) KafkaCode() int16 { return e.Kind.Code }
-
 // Unwrap gives errors.Is and errors.As both the Kafka error and the cause.
 func (e *Error) Unwrap() []error {
 	if e.Err == nil {

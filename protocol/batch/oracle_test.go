@@ -191,7 +191,7 @@ func FuzzValidate(f *testing.F) {
 		if err != nil {
 			var e *Error
 			require.ErrorAs(t, err, &e)
-			require.NotZero(t, e.KafkaCode())
+			require.NotZero(t, e.Kind.Code)
 			return
 		}
 		n := 0

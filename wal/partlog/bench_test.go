@@ -169,7 +169,7 @@ func BenchmarkHotAppend(b *testing.B) {
 				if err := l.AppendStable(data, end, 0, end+records); err != nil {
 					b.Fatal(err)
 				}
-				if end += records; s.DirtyBytes() > 64<<20 {
+				if end += records; s.dirtyBytes() > 64<<20 {
 					b.StopTimer()
 					mustFlush(b, s)
 					l.AdvanceStart(end)

@@ -1,6 +1,7 @@
 package partlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -67,7 +68,7 @@ func (l *Log) Clean(ctx context.Context, c Cleaning) (Cleaned, error) {
 	if err := s.failure(); err != nil {
 		return Cleaned{}, err
 	}
-	setDefault(&c.MaxKeys, DefaultMaxKeys)
+	c.MaxKeys = cmp.Or(c.MaxKeys, DefaultMaxKeys)
 	p := cleanPass{ctx: ctx, s: s, l: l, emptied: l.emptied.Load(), v: l.View(), opts: c, committing: make(map[int64]struct{})}
 	err := p.result(p.run())
 	s.opts.Metrics.cleanRead.Add(float64(p.read))

@@ -106,7 +106,6 @@ func TestConcurrentReadersSeeTheTruth(t *testing.T) {
 	}
 	done.Store(true)
 	wg.Wait()
-	checkDirty(t, s)
 	mustFlush(t, s)
 	if used := opts.Budget.Used(); used != 0 {
 		t.Errorf("%d bytes of tail after a commit", used)
@@ -242,5 +241,4 @@ func TestAppendDropsMarkedEntries(t *testing.T) {
 		t.Fatalf("%d bytes of chunks are live, the tail has %d", live, want)
 	}
 	checkLog(t, l, m, 300)
-	checkDirty(t, s)
 }

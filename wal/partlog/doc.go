@@ -22,7 +22,7 @@
 // from another replica. One background goroutine calls Flush.Run and
 // then, when the checkpoint is durable, Flush.Commit. Others may call
 // Log.Clean, Log.Verify and Log.Mend. Everything on [View],
-// and Store.Log, Pin, Log.View, DirtyBytes, may be called from anywhere.
+// and Store.Log, Pin, Log.View, may be called from anywhere.
 //
 // # How readers need no lock
 //

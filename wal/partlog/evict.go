@@ -5,7 +5,7 @@ import "cmp"
 // evict writes the oldest chunks to files and gives them back until the node
 // is within its budget or only the newest chunk is left (R14). If the
 // disk refuses, the data stays in memory: an applied batch must not be lost,
-// and slowing the leaders is the business of whoever watches DirtyBytes.
+// and slowing the leaders is the business of whoever watches the budget.
 // Apply goroutine only.
 func (s *Store) evict() error {
 	for s.opts.Budget.over() {

@@ -1,6 +1,7 @@
 package partlog
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 
@@ -33,7 +34,7 @@ type FileCache struct {
 // NewFileCache returns a cache of at most maxFiles open files (0 means
 // DefaultMaxFiles) and DefaultMaxIndexBytes of index memory.
 func NewFileCache(maxFiles int) *FileCache {
-	setDefault(&maxFiles, DefaultMaxFiles)
+	maxFiles = cmp.Or(maxFiles, DefaultMaxFiles)
 	c := &FileCache{
 		maxFiles:      maxFiles,
 		maxIndexBytes: DefaultMaxIndexBytes,

@@ -223,8 +223,8 @@ func TestAppendRefuses(t *testing.T) {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}
-	if v := l.View(); v.HighWatermark() != 5 || s.DirtyBytes() != 0 {
-		t.Errorf("end %d, %d bytes dirty", v.HighWatermark(), s.DirtyBytes())
+	if v := l.View(); v.HighWatermark() != 5 || s.dirtyBytes() != 0 {
+		t.Errorf("end %d, %d bytes dirty", v.HighWatermark(), s.dirtyBytes())
 	}
 	if err := l.Append(b, 5, 3); err != nil || string(b) != string(old) {
 		t.Errorf("%v, or the caller's batch was changed", err)
@@ -237,8 +237,8 @@ func TestAppendRefuses(t *testing.T) {
 	}
 	s.Drop(1)
 	s.Drop(99)
-	if err := l.Append(b, 7, 3); !errors.Is(err, ErrDropped) || s.Log(1) != nil || s.DirtyBytes() != 0 {
-		t.Errorf("after a drop: %v, %d bytes dirty", err, s.DirtyBytes())
+	if err := l.Append(b, 7, 3); !errors.Is(err, ErrDropped) || s.Log(1) != nil || s.dirtyBytes() != 0 {
+		t.Errorf("after a drop: %v, %d bytes dirty", err, s.dirtyBytes())
 	}
 	l = mustCreate(t, s, 3, 0)
 	if err := s.Close(); err != nil {

@@ -114,7 +114,6 @@ func (l *Log) empty(start int64) {
 		v := l.view.Load()
 		next := &View{log: l, files: &layout{loaded: true}, logStart: start, end: start, stable: start, fileEnd: start}
 		if l.view.CompareAndSwap(v, next) {
-			l.store.dirtyBytes.Add(-v.dirtyBytes(v.end))
 			l.store.forget(v.tail)
 			if v.files != nil {
 				unrefer(v.files.spill)

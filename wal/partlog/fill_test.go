@@ -114,7 +114,6 @@ func TestReplaceBeginsAnew(t *testing.T) {
 		mustFlush(t, s)
 		checkLog(t, l, m, 500)
 		checkLog(t, other, mo, 500)
-		checkDirty(t, s)
 		if !slices.Equal(l.View().Epochs(), m.epochs) {
 			t.Fatalf("epochs %v", l.View().Epochs())
 		}

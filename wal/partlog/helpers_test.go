@@ -207,19 +207,6 @@ func checkLog(t fataler, l *Log, m *modelLog, maxBytes int) {
 	}
 }
 
-// checkDirty compares the dirty counter with the views (R14).
-func checkDirty(t fataler, s *Store) {
-	t.Helper()
-	var want int64
-	for _, l := range s.logs {
-		v := l.View()
-		want += v.dirtyBytes(v.end)
-	}
-	if got := s.DirtyBytes(); got != want {
-		t.Fatalf("DirtyBytes is %d, views have %d", got, want)
-	}
-}
-
 // checkLayouts checks that files follow each other without a gap up to where
 // the view says, and that spill files know what is needed of them.
 func checkLayouts(t fataler, s *Store) {
@@ -285,4 +272,13 @@ type fataler interface {
 	Fatal(args ...any)
 	Fatalf(format string, args ...any)
 	Context() context.Context
+}
+
+// dirtyBytes returns the bytes of batches that are only in memory.
+func (s *Store) dirtyBytes() (bytes int64) {
+	for _, l := range s.logs {
+		v := l.View()
+		bytes += v.dirtyBytes(v.end)
+	}
+	return bytes
 }

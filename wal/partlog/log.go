@@ -116,7 +116,6 @@ func (l *Log) append(b []byte, base int64, epoch int32, lastStable int64, aborte
 		_ = s.evict()
 	}
 	e := l.hold(b, base, epoch)
-	s.dirtyBytes.Add(int64(len(b)))
 	l.publishAppend(e, base+int64(batch.Batch(b).LastOffsetDelta())+1, epoch, lastStable, aborted)
 	l.markDirty()
 	return nil
@@ -265,16 +264,10 @@ func (l *Log) update(change func(v *View) bool) bool {
 // of the store's writer lock calls it, so neither field changes meanwhile. It
 // returns false, and changes nothing, for a dropped partition.
 func (l *Log) publishFiles(files *layout, fileEnd int64) bool {
-	var written int64
-	published := l.update(func(v *View) bool {
-		written = v.dirtyBytes(fileEnd)
+	return l.update(func(v *View) bool {
 		v.files, v.fileEnd = files, fileEnd
 		return true
 	})
-	if published {
-		l.store.dirtyBytes.Add(-written)
-	}
-	return published
 }
 
 // release drops the tail entries below to that are in files. Goroutine-safe.
@@ -307,7 +300,6 @@ func (l *Log) drop() *layout {
 		v := l.view.Load()
 		next := &View{log: l, logStart: v.logStart, end: v.logStart, stable: v.logStart, fileEnd: v.logStart, dropped: true}
 		if l.view.CompareAndSwap(v, next) {
-			l.store.dirtyBytes.Add(-v.dirtyBytes(v.end))
 			l.store.forget(v.tail)
 			return v.files
 		}

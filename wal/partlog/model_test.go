@@ -146,7 +146,6 @@ func (r *rig) check(maxBytes int) {
 	for _, id := range r.ids() {
 		checkLog(r.t, r.s.Log(id), r.live[id], maxBytes)
 	}
-	checkDirty(r.t, r.s)
 	checkLayouts(r.t, r.s)
 	if d := r.s.Damaged(); len(d) > 0 {
 		r.t.Fatalf("damage found in %v: %v", d, r.s.Log(d[0]).Damage())

@@ -1,6 +1,7 @@
 package partlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,14 +111,14 @@ func (o *Options) rolling(partition uint64) Rolling {
 
 // EnsureDefaults fills zero values.
 func (o *Options) EnsureDefaults() {
-	setDefault(&o.SegmentBytes, DefaultSegmentBytes)
-	setDefault(&o.IndexIntervalBytes, DefaultIndexIntervalBytes)
-	setDefault(&o.SpillBytes, DefaultSpillBytes)
-	setDefault(&o.MaxSpillFiles, DefaultMaxSpillFiles)
-	setDefault(&o.KeepBytes, DefaultKeepBytes)
-	setDefault(&o.KeepRunBytes, DefaultKeepRunBytes)
-	setDefault(&o.SyncBytes, DefaultSyncBytes)
-	setDefault(&o.ChunkBytes, chunkBytes)
+	o.SegmentBytes = cmp.Or(o.SegmentBytes, DefaultSegmentBytes)
+	o.IndexIntervalBytes = cmp.Or(o.IndexIntervalBytes, DefaultIndexIntervalBytes)
+	o.SpillBytes = cmp.Or(o.SpillBytes, DefaultSpillBytes)
+	o.MaxSpillFiles = cmp.Or(o.MaxSpillFiles, DefaultMaxSpillFiles)
+	o.KeepBytes = cmp.Or(o.KeepBytes, DefaultKeepBytes)
+	o.KeepRunBytes = cmp.Or(o.KeepRunBytes, DefaultKeepRunBytes)
+	o.SyncBytes = cmp.Or(o.SyncBytes, DefaultSyncBytes)
+	o.ChunkBytes = cmp.Or(o.ChunkBytes, chunkBytes)
 	if o.Budget == nil {
 		o.Budget = NewBudget(math.MaxInt64)
 	}
@@ -126,12 +127,6 @@ func (o *Options) EnsureDefaults() {
 	}
 	if o.Metrics == nil {
 		o.Metrics = NewMetrics(nil)
-	}
-}
-
-func setDefault[T int | int64](v *T, value T) {
-	if *v == 0 {
-		*v = value
 	}
 }
 

@@ -40,12 +40,11 @@ type Store struct {
 	offerIndex uint64
 	lent       *chunk // offer, once a batch in it was borrowed
 
-	dirtyBytes atomic.Int64
-	closed     atomic.Bool
-	failed     atomic.Pointer[error] // the first fsync error, final
-	current    atomic.Pointer[Flush] // begun and not committed
-	buffers    bufferPool
-	reading    sync.RWMutex // held by who has a kept log file open, and while the name of one goes
+	closed  atomic.Bool
+	failed  atomic.Pointer[error] // the first fsync error, final
+	current atomic.Pointer[Flush] // begun and not committed
+	buffers bufferPool
+	reading sync.RWMutex // held by who has a kept log file open, and while the name of one goes
 
 	// mu guards the maps and lists below. Nothing is called while it is held.
 	mu      sync.RWMutex
@@ -281,10 +280,6 @@ func (s *Store) Drop(id uint64) {
 		s.drops = append(s.drops, drop{log: l, files: l.drop()})
 	}
 }
-
-// DirtyBytes returns the bytes of batches that are only in memory.
-// Goroutine-safe.
-func (s *Store) DirtyBytes() int64 { return s.dirtyBytes.Load() }
 
 // Damaged returns the ids of partitions in which damage was found, ascending.
 // Goroutine-safe.

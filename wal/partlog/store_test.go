@@ -24,7 +24,6 @@ func TestAppendFlushReopen(t *testing.T) {
 				checkLog(t, s.Log(id), m, n)
 			}
 		}
-		checkDirty(t, s)
 	}
 	for round := range 30 {
 		for id := uint64(1); id <= 3; id++ {

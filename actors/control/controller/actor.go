@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -83,18 +84,10 @@ type Actor struct {
 
 // New creates the actor; it is the actor's producer.
 func New(opts Options) *Actor {
-	if opts.FenceAfter == 0 {
-		opts.FenceAfter = 3 * time.Second
-	}
-	if opts.ReplaceAfter == 0 {
-		opts.ReplaceAfter = 5 * time.Minute
-	}
-	if opts.ReplaceIdleAfter == 0 {
-		opts.ReplaceIdleAfter = 30 * time.Second
-	}
-	if opts.RetireAfter == 0 {
-		opts.RetireAfter = time.Minute
-	}
+	opts.FenceAfter = cmp.Or(opts.FenceAfter, 3*time.Second)
+	opts.ReplaceAfter = cmp.Or(opts.ReplaceAfter, 5*time.Minute)
+	opts.ReplaceIdleAfter = cmp.Or(opts.ReplaceIdleAfter, 30*time.Second)
+	opts.RetireAfter = cmp.Or(opts.RetireAfter, time.Minute)
 	return &Actor{opts: opts, peers: make(map[string]peer)}
 }
 

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -120,9 +121,7 @@ func New(opts Options) *Actor {
 	if opts.Parting == nil {
 		opts.Parting = func(int32) bool { return false }
 	}
-	if opts.Settle == 0 {
-		opts.Settle = 10 * time.Second
-	}
+	opts.Settle = cmp.Or(opts.Settle, 10*time.Second)
 	a := &Actor{opts: opts, since: make(map[uint64]time.Time), unseen: make(map[uint64]bool), given: make(map[uint64]bool)}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	return a

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -62,12 +63,8 @@ func (o *Options) EnsureDefaults() {
 	if o.Settled == nil {
 		o.Settled = func() bool { return true }
 	}
-	if o.SweepInterval == 0 {
-		o.SweepInterval = 10 * time.Minute
-	}
-	if o.MaxWaiting == 0 {
-		o.MaxWaiting = 100_000
-	}
+	o.SweepInterval = cmp.Or(o.SweepInterval, 10*time.Minute)
+	o.MaxWaiting = cmp.Or(o.MaxWaiting, 100_000)
 }
 
 // Validate returns an error that names the first option out of range.

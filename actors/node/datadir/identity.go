@@ -67,7 +67,7 @@ type Former struct {
 // and counts this start.
 func (d *Dir) loadIdentity() error {
 	path := d.Join(IdentityFile)
-	raw, err := readFile(d.FS, path)
+	raw, err := vfs.ReadFile(d.FS, path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		names, err := d.FS.List(d.Path)

@@ -32,7 +32,7 @@ const pendingFormat = 1
 func loadPending(fsys vfs.FS, dir string) (pending, error) {
 	p := pending{Format: pendingFormat}
 	path := filepath.Join(dir, pendingFile)
-	raw, err := readFile(fsys, path)
+	raw, err := vfs.ReadFile(fsys, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, nil
 	}

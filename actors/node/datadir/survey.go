@@ -76,7 +76,7 @@ type stopped struct {
 func openStopped(fsys vfs.FS, dir string, log zerolog.Logger) (*stopped, error) {
 	s := &stopped{fsys: fsys, dir: dir, log: log}
 	path := filepath.Join(dir, IdentityFile)
-	raw, err := readFile(fsys, path)
+	raw, err := vfs.ReadFile(fsys, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s has no %s: it is not a chronik data directory", dir, IdentityFile)
 	}

@@ -1,6 +1,7 @@
 package daytime
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -98,9 +99,7 @@ func New(opts Options) *Clock {
 	if opts.Go == nil {
 		opts.Go = func(job func()) { go job() }
 	}
-	if opts.TrustAfter == 0 {
-		opts.TrustAfter = 24 * time.Hour
-	}
+	opts.TrustAfter = cmp.Or(opts.TrustAfter, 24*time.Hour)
 	c := &Clock{opts: opts, base: time.Now()}
 	wall, elapsed := c.read()
 	boot, ago := opts.Boot()

@@ -7,7 +7,6 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
-	"path/filepath"
 	"time"
 
 	"chronik/cluster/gossip"
@@ -137,21 +136,5 @@ func loadPeers(fsys vfs.FS, path string) ([]Entry, error) {
 
 // savePeers replaces the file durably; after an error the old one is still whole.
 func savePeers(fsys vfs.FS, path string, entries []Entry) error {
-	b := encodePeers(entries)
-	tmp := path + ".tmp"
-	f, err := fsys.Create(tmp)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(b, 0)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	if err := fsys.Rename(tmp, path); err != nil {
-		return err
-	}
-	return fsys.SyncDir(filepath.Dir(path))
+	return vfs.ReplaceFile(fsys, path, encodePeers(entries))
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"chronik/actors/runtime"
 )
 
 const (
@@ -94,9 +96,7 @@ func (s *sockets) accept() {
 			return
 		}
 		s.n.log.Error().Err(err).Msg("accept") // out of descriptors, most likely
-		select {
-		case <-time.After(pause):
-		case <-s.n.ctx.Done():
+		if runtime.Sleep(s.n.ctx, pause) != nil {
 			return
 		}
 		pause = min(2*pause, time.Second)

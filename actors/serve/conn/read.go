@@ -336,15 +336,9 @@ func (c *Conn) pause() error {
 	if c.paused == 0 {
 		return nil
 	}
-	wait := time.NewTimer(c.paused)
-	defer wait.Stop()
+	pause := c.paused
 	c.paused, c.waited = 0, true
 	c.away.Store(true)
 	defer c.away.Store(false)
-	select {
-	case <-wait.C:
-		return nil
-	case <-c.ctx.Done():
-		return c.ctx.Err()
-	}
+	return runtime.Sleep(c.ctx, pause)
 }

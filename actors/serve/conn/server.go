@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"chronik/actors/runtime"
 	"chronik/protocol"
 )
 
@@ -67,33 +69,15 @@ const IdleTimeout = 10 * time.Minute
 
 // EnsureDefaults replaces zero values by the defaults.
 func (o *Options) EnsureDefaults() {
-	if o.FrameBytesMax == 0 {
-		o.FrameBytesMax = 100 << 20
-	}
-	if o.PieceTimeout == 0 {
-		o.PieceTimeout = 30 * time.Second
-	}
-	if o.IdleTimeout == 0 {
-		o.IdleTimeout = IdleTimeout
-	}
-	if o.UnreadBytes == 0 {
-		o.UnreadBytes = 256 << 10
-	}
-	if o.UnreadTimeout == 0 {
-		o.UnreadTimeout = 5 * time.Minute
-	}
-	if o.LastWriteTimeout == 0 {
-		o.LastWriteTimeout = 2 * time.Second
-	}
-	if o.RequestsPerConn == 0 {
-		o.RequestsPerConn = 128
-	}
-	if o.SpareIdle == 0 {
-		o.SpareIdle = 10 * time.Second
-	}
-	if o.ConnsMax == 0 {
-		o.ConnsMax = 20_000
-	}
+	o.FrameBytesMax = cmp.Or(o.FrameBytesMax, 100<<20)
+	o.PieceTimeout = cmp.Or(o.PieceTimeout, 30*time.Second)
+	o.IdleTimeout = cmp.Or(o.IdleTimeout, IdleTimeout)
+	o.UnreadBytes = cmp.Or(o.UnreadBytes, 256<<10)
+	o.UnreadTimeout = cmp.Or(o.UnreadTimeout, 5*time.Minute)
+	o.LastWriteTimeout = cmp.Or(o.LastWriteTimeout, 2*time.Second)
+	o.RequestsPerConn = cmp.Or(o.RequestsPerConn, 128)
+	o.SpareIdle = cmp.Or(o.SpareIdle, 10*time.Second)
+	o.ConnsMax = cmp.Or(o.ConnsMax, 20_000)
 	if o.TLS != nil && o.TLS.Timeout == 0 {
 		o.TLS.Timeout = handshakeTimeout
 	}
@@ -153,9 +137,7 @@ func (s *Server) Serve() error {
 			}
 			// Out of descriptors, most likely: wait for some to be closed.
 			s.opts.Logger.Error().Err(err).Msg("accept")
-			select {
-			case <-time.After(backoff):
-			case <-s.ctx.Done():
+			if runtime.Sleep(s.ctx, backoff) != nil {
 				return nil
 			}
 			backoff = min(2*backoff, time.Second)

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/runtime"
 	"chronik/actors/serve/conn"
 	"chronik/actors/shards/partition"
 	"chronik/cluster/entry"
@@ -87,9 +88,7 @@ func (h *Handler) joins(ctx context.Context, id string, pid int64, epoch int16, 
 		if time.Now().After(until) {
 			return code
 		}
-		select {
-		case <-time.After(verifyPause):
-		case <-ctx.Done():
+		if runtime.Sleep(ctx, verifyPause) != nil {
 			return code
 		}
 	}

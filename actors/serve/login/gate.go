@@ -2,6 +2,7 @@ package login
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -59,9 +60,7 @@ var _ conn.Handler = (*Gate)(nil)
 
 // New returns a gate.
 func New(opts Options) *Gate {
-	if opts.FailureDelay == 0 {
-		opts.FailureDelay = 100 * time.Millisecond
-	}
+	opts.FailureDelay = cmp.Or(opts.FailureDelay, 100*time.Millisecond)
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}

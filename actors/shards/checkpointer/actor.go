@@ -1,6 +1,7 @@
 package checkpointer
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -120,9 +121,7 @@ type Actor struct {
 
 // New creates the actor; it is the actor's producer.
 func New(opts Options) *Actor {
-	if opts.Interval == 0 {
-		opts.Interval = time.Minute
-	}
+	opts.Interval = cmp.Or(opts.Interval, time.Minute)
 	if opts.Reserve == nil {
 		opts.Reserve = noReserve{}
 	}

@@ -1,6 +1,7 @@
 package commit
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -56,18 +57,10 @@ type Options struct {
 
 // EnsureDefaults replaces zero values by the defaults.
 func (o *Options) EnsureDefaults() {
-	if o.EntryBytes == 0 {
-		o.EntryBytes = 512 << 10
-	}
-	if o.WindowBytes == 0 {
-		o.WindowBytes = 16 << 20
-	}
-	if o.WindowEntries == 0 {
-		o.WindowEntries = 16
-	}
-	if o.Eager == 0 {
-		o.Eager = 8
-	}
+	o.EntryBytes = cmp.Or(o.EntryBytes, 512<<10)
+	o.WindowBytes = cmp.Or(o.WindowBytes, 16<<20)
+	o.WindowEntries = cmp.Or(o.WindowEntries, 16)
+	o.Eager = cmp.Or(o.Eager, 8)
 }
 
 type phase int

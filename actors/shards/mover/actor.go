@@ -1,6 +1,7 @@
 package mover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -37,15 +38,11 @@ type Options struct {
 
 // EnsureDefaults replaces zero values by the defaults.
 func (o *Options) EnsureDefaults() {
-	if o.BytesPerSecond == 0 {
-		o.BytesPerSecond = 64 << 20
-	}
+	o.BytesPerSecond = cmp.Or(o.BytesPerSecond, 64<<20)
 	if o.ChunkBytes == 0 {
 		o.ChunkBytes = chunkBytes(o.BytesPerSecond)
 	}
-	if o.AtOnce == 0 {
-		o.AtOnce = 2
-	}
+	o.AtOnce = cmp.Or(o.AtOnce, 2)
 	if o.Progress == nil {
 		o.Progress = new(Progress)
 	}

@@ -116,9 +116,7 @@ type Comparer struct {
 
 // NewComparer creates the actor; it is the actor's producer.
 func NewComparer(opts CompareOptions) *Comparer {
-	if opts.Interval == 0 {
-		opts.Interval = 10 * time.Second
-	}
+	opts.Interval = cmp.Or(opts.Interval, 10*time.Second)
 	if opts.Run == nil {
 		opts.Run = func(job func()) { go job() }
 	}

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -53,12 +54,8 @@ type Scrubber struct {
 
 // NewScrubber creates the actor; it is the actor's producer.
 func NewScrubber(opts ScrubOptions) *Scrubber {
-	if opts.Interval == 0 {
-		opts.Interval = 7 * 24 * time.Hour
-	}
-	if opts.Delay == 0 {
-		opts.Delay = opts.Interval / 100
-	}
+	opts.Interval = cmp.Or(opts.Interval, 7*24*time.Hour)
+	opts.Delay = cmp.Or(opts.Delay, opts.Interval/100)
 	if opts.Run == nil {
 		opts.Run = func(job func()) { go job() }
 	}

@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -68,18 +69,10 @@ type Actor struct {
 
 // New creates the actor; it is the actor's producer.
 func New(opts Options) *Actor {
-	if opts.Interval == 0 {
-		opts.Interval = 30 * time.Second
-	}
-	if opts.ProducerExpiration == 0 {
-		opts.ProducerExpiration = 24 * time.Hour
-	}
-	if opts.ProducerInterval == 0 {
-		opts.ProducerInterval = 10 * time.Minute
-	}
-	if opts.ForgetAborted == 0 {
-		opts.ForgetAborted = 1024
-	}
+	opts.Interval = cmp.Or(opts.Interval, 30*time.Second)
+	opts.ProducerExpiration = cmp.Or(opts.ProducerExpiration, 24*time.Hour)
+	opts.ProducerInterval = cmp.Or(opts.ProducerInterval, 10*time.Minute)
+	opts.ForgetAborted = cmp.Or(opts.ForgetAborted, 1024)
 	if opts.Go == nil {
 		opts.Go = func(pass func()) { go pass() }
 	}

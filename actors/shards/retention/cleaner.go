@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -55,9 +56,7 @@ const afterCheckpoints = time.Second
 
 // NewCleaner creates the actor; it is the actor's producer.
 func NewCleaner(opts CleanerOptions) *Cleaner {
-	if opts.Interval == 0 {
-		opts.Interval = 15 * time.Second
-	}
+	opts.Interval = cmp.Or(opts.Interval, 15*time.Second)
 	if opts.Go == nil {
 		opts.Go = func(pass func()) { go pass() }
 	}

@@ -166,23 +166,7 @@ func (a *Archive) save(name, file string, c *Copy) error {
 	if err != nil {
 		return err
 	}
-	dir := filepath.Join(a.dir, name)
-	next := filepath.Join(dir, "next.json")
-	f, err := a.fs.Create(next)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if _, err := f.WriteAt(text, 0); err != nil {
-		return err
-	}
-	if err := f.Sync(); err != nil {
-		return err
-	}
-	if err := a.fs.Rename(next, filepath.Join(dir, file)); err != nil {
-		return err
-	}
-	return a.fs.SyncDir(dir)
+	return vfs.ReplaceFile(a.fs, filepath.Join(a.dir, name, file), text)
 }
 
 // Trim removes the oldest copies but for the last ones, none with keep 0, and all files that no

@@ -134,23 +134,23 @@ var rare = []string{
 	"move copying, led at its source", "move copying, led at its goal", "move sealed, led at its source", "move sealed, led at its goal",
 }
 
-// prey returns a node that is in the state that the run waits for, nil if none is.
-func (w *world) prey() *node {
-	for _, n := range w.members() {
-		if slices.Contains(w.states(n), w.weather.ambush.state) {
-			return n
+// pounce has the event that the run waits for meet a node in that state. It returns false if there
+// is none, or none that the event can meet at the moment.
+func (w *world) pounce(strike func(*node)) bool {
+	a := w.weather.ambush
+	cell := a.state + ": " + a.event
+	before := w.met[cell]
+	return slices.ContainsFunc(w.members(), func(n *node) bool {
+		if slices.Contains(w.states(n), a.state) {
+			strike(n)
 		}
-	}
-	return nil
+		return w.met[cell] > before
+	})
 }
 
 // lurk has the fault strike that the run waits for, once it can.
 func (w *world) lurk(f *fault) {
-	if w.calm || w.err != nil {
-		return
-	}
-	if n := w.prey(); n != nil {
-		f.strike(w, n)
+	if w.calm || w.err != nil || w.pounce(func(n *node) { f.strike(w, n) }) {
 		return
 	}
 	w.sim.After(w.delay(8*time.Millisecond), "ambush", func() { w.lurk(f) })

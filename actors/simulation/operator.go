@@ -44,7 +44,9 @@ func (o *operator) begin(w *world) {
 // operator's.
 func (o *operator) prepare(a ambush) {
 	w := o.w
-	if a.state == "node drained" || a.state == "node new" || a.state == "replica filling" || a.event == "drain" || a.event == "removal" {
+	if a.state == "replica filling" || a.state == "replica opening" {
+		w.add() // its replicas do so at once
+	} else if a.state == "node drained" || a.state == "node new" || a.event == "drain" || a.event == "removal" {
 		o.add()
 	}
 	act := map[string]func(*node){"drain": o.drain, "removal": o.remove, "loss of memory": o.mend}[a.event]
@@ -61,8 +63,7 @@ func (o *operator) prepare(a ambush) {
 			return
 		}
 		for range 150 {
-			if n := w.prey(); n != nil {
-				act(n)
+			if w.pounce(act) {
 				return
 			}
 			w.sleep(2 * time.Millisecond)

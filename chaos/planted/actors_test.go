@@ -82,6 +82,16 @@ var actorBugs = []bug{
 		test: "TestCodes",
 	},
 	{
+		name: "a log that ends in what was compacted is read again and again", file: "actors/coordinators/grouplog/log.go",
+		right: "more := l.read.Next <", wrong: "more := f.next <",
+		test: "TestLogMayEndInWhatWasCompacted",
+	},
+	{
+		name: "a commit that its client has given up is carried out late", file: "actors/serve/conn/faults.go",
+		right: "c.waited = true", wrong: "c.waited = false",
+		test: "TestRequestsThatWereGivenUpAreNotHandled",
+	},
+	{
 		name: "links send no heartbeats", file: "actors/peers/link/session.go",
 		right: "s.send(newPing(now, payload[:min(len(payload), HeartbeatBytesMax)]))", wrong: "_ = payload",
 		test: "TestSimulation",

@@ -271,8 +271,9 @@ func (l *Log) readOn(ctx *runtime.Context, f *feed, v *partlog.View) {
 		return
 	}
 	f.failing = false
-	l.send(f)
-	if f.next < v.HighWatermark() {
+	// Not by f.next: a log that was mended from a compacted one may end without a batch.
+	more := l.read.Next < v.HighWatermark()
+	if l.send(f); more {
 		l.self.Send(Changed{ID: f.handle.ID}) // others get their turn in between
 	}
 }

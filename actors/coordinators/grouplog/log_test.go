@@ -163,6 +163,35 @@ func TestFailedReadIsRepeated(t *testing.T) {
 	require.IsType(t, &coordinator.Applied{}, got.got[1])
 }
 
+// Goal: a log that ends without a batch keeps no processor busy, and what comes later tells what is
+// missing. Method: it is mended from a replica that is further on and has compacted the last one away.
+func TestLogMayEndInWhatWasCompacted(t *testing.T) {
+	opts := partlog.Options{FS: vfs.NewMem(1), Dir: "/logs", SpillBytes: 1}
+	store, err := partlog.Open(opts, nil)
+	require.NoError(t, err)
+	part := createWithRecord(t, store)
+	flush := store.BeginFlush()
+	require.NoError(t, flush.Run(t.Context()))
+	flush.Commit()
+	nothing := func(_ context.Context, _, to int64) ([]byte, int64, error) { return nil, to, nil }
+	_, err = part.Mend(t.Context(), []partlog.Range{{To: 1}}, nothing, nil)
+	require.NoError(t, err)
+	require.NoError(t, store.Close())
+	store, err = partlog.Open(opts, []partlog.Durable{{ID: 1, End: 1, StableEnd: 1, Epochs: []partlog.EpochStart{{}}}})
+	require.NoError(t, err)
+	defer store.Close()
+
+	sim, log, to, got := newBench(t)
+	log.Send(Host{Handle: &partition.Handle{ID: 1, Role: new(commit.RoleCell), FindLog: store.Log}})
+	NewPort(log).Attach(to, 0)
+	require.Less(t, sim.Run(100), 100, "it comes to rest")
+	later := batch.Batch(batch.AppendFiller(nil, 1, 1, 0))
+	require.NoError(t, store.Log(1).Append(later, 1, 0))
+	log.Send(Changed{ID: 1})
+	sim.Run(100)
+	require.Equal(t, []any{&coordinator.Restart{}, &coordinator.Applied{BaseOffset: 1, Removed: 1, Batch: later}}, got.got)
+}
+
 // Goal: a group that was deleted while this replica was away does not come back with it.
 // Method: the log is replaced by one from which compaction has removed the group, and the
 // record that ended it.

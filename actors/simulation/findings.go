@@ -40,7 +40,9 @@ type siege struct {
 // besiege has one fault last in a cluster that is whole. The doctor has to name it and blame nothing
 // else, and the cluster has to cope.
 func (w *world) besiege() bool {
-	if !w.soon("all copies are there", findingWithin, w.redundant) || !w.quiet() {
+	// The doctor looks once a second: it may have yet to hear that a disk was full a moment ago.
+	roomy := func() bool { return !slices.ContainsFunc(w.members(), func(n *node) bool { return n.DiskFull() }) }
+	if !w.soon("all copies are there, on disks with room", findingWithin, func() bool { return w.redundant() && roomy() }) || !w.quiet() {
 		return false
 	}
 	all := w.members()

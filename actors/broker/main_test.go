@@ -16,6 +16,6 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	// Disks in memory are most of the heap: without this it would hold as much garbage again.
-	debug.SetGCPercent(25)
+	debug.SetGCPercent(50)
 	os.Exit(m.Run())
 }

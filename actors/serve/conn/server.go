@@ -138,7 +138,7 @@ func (s *Server) Serve() error {
 			// Out of descriptors, most likely: wait for some to be closed.
 			s.opts.Logger.Error().Err(err).Msg("accept")
 			if runtime.Sleep(s.ctx, backoff) != nil {
-				return nil
+				return nil //nolint:nilerr // likewise
 			}
 			backoff = min(2*backoff, time.Second)
 			continue

@@ -27,7 +27,7 @@ var lives = map[string]map[string]string{
 	"node stopping":                   {"stop": "a second signal changes nothing", "loss of memory": isWhole},
 	"node serving":                    {},
 	"node drained":                    {"drain": oneChange, "removal": oneChange, "loss of memory": oneChange},
-	"replica opening":                 {},
+	"replica opening":                 {"loss of memory": isWhole},
 	"replica filling":                 {},
 	"replica following":               {},
 	"replica without a leader":        {},

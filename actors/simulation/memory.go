@@ -18,7 +18,7 @@ import (
 // again, which takes nobody's help. Of three copies one may be lost at a time.
 func (o *operator) mend(n *node) {
 	w := o.w
-	if !n.serves() || n.stopping || !w.redundant() {
+	if !n.serves() || n.stopping || !w.redundant() || slices.Contains(w.states(n), "replica opening") {
 		return
 	}
 	o.mending = n

@@ -162,14 +162,15 @@ func BenchmarkHotAppend(b *testing.B) {
 			l := mustCreate(b, s, 1, 0)
 			data := bigBatch(b, size)
 			records := int64(data.NumRecords())
-			end := int64(0)
+			end, dirty := int64(0), 0
 			b.ReportAllocs()
 			b.SetBytes(int64(len(data)))
 			for b.Loop() {
 				if err := l.AppendStable(data, end, 0, end+records); err != nil {
 					b.Fatal(err)
 				}
-				if end += records; s.dirtyBytes() > 64<<20 {
+				if end, dirty = end+records, dirty+len(data); dirty > 64<<20 {
+					dirty = 0
 					b.StopTimer()
 					mustFlush(b, s)
 					l.AdvanceStart(end)

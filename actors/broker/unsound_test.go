@@ -33,12 +33,10 @@ func harm(t *testing.T, path string) {
 	require.NoError(t, os.WriteFile(path, raw, 0o600))
 }
 
-// Goal: a node whose checkpoints are damaged or gone gets a new copy by itself if the others have
-// everything, and its log alone is no reason to go on as if nothing were missing.
-func TestNodeWithoutSoundCheckpointsStartsAnew(t *testing.T) {
-	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
+// startTrioWithShortLogs starts three nodes with a topic "t" whose logs keep next to nothing of what
+// their checkpoints have.
+func startTrioWithShortLogs(ctx context.Context, t *testing.T) *trio {
+	t.Helper()
 	c := startTrioWith(t, func(cfg *broker.Config) {
 		fixedGossip(t)(cfg)
 		cfg.RetainLogBytes, cfg.CheckpointInterval = 1, 20*time.Millisecond
@@ -46,6 +44,16 @@ func TestNodeWithoutSoundCheckpointsStartsAnew(t *testing.T) {
 	_, err := createWithin(ctx, kadm.NewClient(client(t, c.b[0])), 3, 3, nil, "t")
 	require.NoError(t, err)
 	whole(ctx, t, c.b[0], 3)
+	return c
+}
+
+// Goal: a node whose checkpoints are damaged or gone gets a new copy by itself if the others have
+// everything, and its log alone is no reason to go on as if nothing were missing.
+func TestNodeWithoutSoundCheckpointsStartsAnew(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	c := startTrioWithShortLogs(ctx, t)
 	c.stop(1) // it remembers from now on how far it was
 	sound := listen(&c.cfgs[1])
 	c.start(1)
@@ -73,13 +81,7 @@ func TestNodeWithoutWhatASnapshotBroughtStartsAnew(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	c := startTrioWith(t, func(cfg *broker.Config) {
-		fixedGossip(t)(cfg)
-		cfg.RetainLogBytes, cfg.CheckpointInterval = 1, 20*time.Millisecond
-	})
-	_, err := createWithin(ctx, kadm.NewClient(client(t, c.b[0])), 3, 3, nil, "t")
-	require.NoError(t, err)
-	whole(ctx, t, c.b[0], 3)
+	c := startTrioWithShortLogs(ctx, t)
 	c.stop(2)
 	strip(t, c.cfgs[2].DataDir, broker.IdentityFile)
 	acked := produceTo(ctx, t, c.seeds(), 100)

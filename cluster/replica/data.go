@@ -46,11 +46,11 @@ type DataOptions struct {
 	// s<shard>/r<replica> below it.
 	Dir string
 	Log Log
-	// Unstaged tells that Raft holds no snapshot for the replica to recover from, so that the
-	// checkpoint must have all that the last one brought.
-	Unstaged bool
-	Partlog  partlog.Options // FS and Dir are set by Open
-	Sink     Sink
+	// Staged tells Load if Raft still holds the last snapshot for the replica to recover from; if
+	// not, the checkpoint must have all that it brought. Without it, Raft is taken to.
+	Staged  func(shardID, replicaID uint64) bool
+	Partlog partlog.Options // FS and Dir are set by Open
+	Sink    Sink
 	// MaxLevel is the highest level that the machine follows; 0 means this
 	// program's. Tests plant others.
 	MaxLevel uint32
@@ -171,7 +171,7 @@ func (d *Data) load() error {
 	}
 	// Opening the partition logs deletes what the checkpoint does not know, and cuts the rest: they
 	// may only be touched once it is known that all belong together.
-	if err := reaches(d.opts.Log, !d.opts.Unstaged, d.opts.ShardID, d.opts.ReplicaID, d.dir, image.Index); err != nil {
+	if err := reaches(d.opts.Log, d.opts.Staged, d.opts.ShardID, d.opts.ReplicaID, d.dir, image.Index); err != nil {
 		return err
 	}
 	logOpts := d.opts.Partlog

@@ -55,7 +55,7 @@ type MetaOptions struct {
 	FS                 vfs.FS
 	Dir                string // as for [DataOptions]
 	Log                Log
-	Unstaged           bool // as for [DataOptions]
+	Staged             func(shardID, replicaID uint64) bool // as for [DataOptions]
 	// OnImage is called on the apply goroutine after the state changed.
 	OnImage func(*metafsm.Image)
 	// OnResult is called on the apply goroutine for each applied command,
@@ -137,7 +137,7 @@ func (m *Meta) Load() error {
 			return fmt.Errorf("metadata: checkpoint in %s at index %d: %w", m.dir, image.Index, err)
 		}
 	}
-	if err := reaches(m.opts.Log, !m.opts.Unstaged, m.opts.ShardID, m.opts.ReplicaID, m.dir, image.Index); err != nil {
+	if err := reaches(m.opts.Log, m.opts.Staged, m.opts.ShardID, m.opts.ReplicaID, m.dir, image.Index); err != nil {
 		return fmt.Errorf("metadata: %w", err)
 	}
 	m.ckpt = ckpt

@@ -18,9 +18,9 @@ func IsUnsound(err error) bool {
 
 // reaches tells if the write-ahead log goes on where the checkpoint in dir ends, or a snapshot that
 // has yet to be installed. If not, a file of the checkpoint is missing.
-func reaches(log Log, staged bool, shardID, replicaID uint64, dir string, index uint64) (err error) {
+func reaches(log Log, staged func(shardID, replicaID uint64) bool, shardID, replicaID uint64, dir string, index uint64) (err error) {
 	switch rec := log.Snapshot(shardID, replicaID); {
-	case settled(rec, index) >= rec.Index || rec.Installed && staged:
+	case settled(rec, index) >= rec.Index || rec.Installed && (staged == nil || staged(shardID, replicaID)):
 	case rec.Installed:
 		err = wal.ErrNotRetained
 	default:

@@ -92,7 +92,7 @@ func (n *Node) newReplica(s *metafsm.Shard, r metafsm.Replica, sink *replicas.Si
 		sink.ObserveRestored = n.Restored
 	}
 	opts := n.DataOptions(s.ID, r.ReplicaID, sink)
-	opts.Unstaged = !n.Raft.Staged(s.ID, r.ReplicaID)
+	opts.Staged = n.Raft.Staged
 	data := replica.NewData(opts)
 	start := raft.ShardConfig{ShardID: s.ID, ReplicaID: r.ReplicaID, Members: make(map[uint64]string, len(s.Initial))}
 	for _, m := range InitialMembers(n.Image.Load(), s) {

@@ -53,8 +53,7 @@ func (n *Node) startMeta(place *formation.Membership) error {
 	o := n.Options.Meta
 	o.ShardID, o.ReplicaID = MetaShard, place.MetaReplica
 	o.FS, o.Dir, o.Log, o.Logger, o.MaxLevel = n.Dir.FS, n.Dir.Replicas(), n.Log, n.Logger, n.MaxLevel
-	o.Unstaged = !n.Raft.Staged(MetaShard, place.MetaReplica)
-	o.OnImage, o.CheckpointDue, o.Fatal = n.imageChanged, n.checkpointDue, n.Fatal
+	o.Staged, o.OnImage, o.CheckpointDue, o.Fatal = n.Raft.Staged, n.imageChanged, n.checkpointDue, n.Fatal
 	o.OnResult = func(origin, id uint64, res metafsm.Result) {
 		n.Metadata.Send(&metadata.Applied{Origin: origin, ID: id, Result: res})
 	}

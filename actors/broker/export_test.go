@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"fmt"
 
 	"chronik/actors/node/core"
 	"chronik/actors/runtime"
@@ -49,13 +48,14 @@ func (b *Broker) SealMove(ctx context.Context, topic string) error {
 // RemoveMetaReplica removes a node's replica of the metadata, as the controller does
 // with one that is away.
 func (b *Broker) RemoveMetaReplica(ctx context.Context, node int32) error {
-	for _, r := range b.node.Image.Load().Shard(MetaShard).Replicas {
-		if r.NodeID == node {
-			_, err := b.node.Propose(ctx, &metafsm.SetReplicaRole{Shard: MetaShard, ReplicaID: r.ReplicaID, Role: metafsm.Leaving})
-			return err
-		}
-	}
-	return fmt.Errorf("node %d has no replica of the metadata", node)
+	_, err := b.node.Propose(ctx, &metafsm.SetReplicaRole{Shard: MetaShard, ReplicaID: b.MetaReplicaOf(node), Role: metafsm.Leaving})
+	return err
+}
+
+// MetaReplicaOf returns the id of a node's replica of the metadata, 0 if it has none.
+func (b *Broker) MetaReplicaOf(node int32) uint64 {
+	r, _ := b.node.Image.Load().Shard(MetaShard).Replica(node)
+	return r.ReplicaID
 }
 
 // ShardOf returns the shard of partition 0 of a topic.

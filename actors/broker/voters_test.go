@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/actors/chaos"
 	"chronik/actors/health/admin"
 )
 
@@ -131,6 +132,31 @@ func TestRunningNodeLearnsThatItsVoterIsReplaced(t *testing.T) {
 	cl := client(t, c.b[follower])
 	_, err := createWithin(ctx, kadm.NewClient(cl), 3, 3, nil, "t")
 	require.NoError(t, err)
+}
+
+// Goal: so does a node without a vote that has missed its removal, though it never misses a leader.
+// Method: what the leader sends to it is lost, for too short a time to break the link.
+func TestNodeWithoutAVoteLearnsThatItIsReplaced(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	cfg := nodeConfig(t)
+	cfg.Join, cfg.Chaos = []string{c.b[0].Addrs().Gossip}, true
+	late, err := broker.Start(ctx, cfg)
+	require.NoError(t, err)
+	defer closeBroker(t, late)
+	was := c.b[0].MetaReplicaOf(late.NodeID())
+	inject(t, late, chaos.Request{Target: "link/*", Fault: chaos.Drop, Direction: "in", For: chaos.Duration(time.Hour)})
+	require.NoError(t, c.b[0].RemoveMetaReplica(ctx, late.NodeID()))
+	eventually(t, func() bool { return c.b[0].MetaReplicaOf(late.NodeID()) != was })
+	clearFaults(t, late)
+	select {
+	case err := <-late.Fatal():
+		require.ErrorIs(t, err, broker.ErrSuperseded)
+	case <-ctx.Done():
+		t.Fatal("the node believes that it still has a replica")
+	}
 }
 
 // R20. Goal: a node removes on its start what replicas that the metadata know no

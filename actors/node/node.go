@@ -82,6 +82,7 @@ func (n *Node) Serve() {
 	n.Examiner.Start()
 	n.Go("reserve", n.Dir.Reserve.Hold)
 	n.Go("succeed", n.Life.Succeed)
+	n.Life.WatchStanding()
 	n.Ready.Store(true)
 	n.Peers.SetHealth(gossip.HealthReady)
 }

@@ -39,7 +39,6 @@ func TestNamedSeeds(t *testing.T) {
 		{"restored-backup", 140, forgetful},
 		{"new-disk", 17, forgetful},
 		{"missing-checkpoint", 60, forgetful},
-		{"missing-snapshot", 2419, forgetful},
 		{"rot", 240, forgetful},
 		{"drained-then-killed", 37, operated},
 		{"dead-node", 10, besieged(deadNode)},

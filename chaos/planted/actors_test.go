@@ -42,6 +42,11 @@ var actorBugs = []bug{
 		test: "TestWrittenResponsesHoldNothing",
 	},
 	{
+		name: "a node without a vote misses its removal", file: "actors/node/lifecycle/standing.go",
+		right: "\tif votes() {", wrong: "\tif !votes() {",
+		test: "TestWhoHasNoVoteAsksAfterItsStanding",
+	},
+	{
 		name: "records are told as deleted when the time is up", file: "actors/serve/handlers/delete_records.go",
 		right: "\t\t\t\tres, ok := results[at]\n\t\t\t\tif !ok {\n\t\t\t\t\tres.Err = commit.ErrUnknownOutcome\n\t\t\t\t}\n", wrong: "\t\t\t\tres := results[at]\n",
 		test: "TestWhatHasNoOutcomeIsNoSuccess", in: "actors/broker",

@@ -86,4 +86,9 @@ var clusterBugs = []bug{
 		right: "\td.missed = true\n",
 		test:  "TestR11CheckpointAfterOneGivenUpIsComplete",
 	},
+	{
+		name: "a snapshot that Raft has thrown away is counted on", file: "cluster/replica/unsound.go",
+		right: "staged == nil ||", wrong: "staged != nil ||",
+		test: "TestWhatASnapshotBroughtMustBeSomewhere",
+	},
 }

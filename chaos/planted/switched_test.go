@@ -34,7 +34,6 @@ var simulated = []switched{
 	skip("restored-backup", "actors/node/lifecycle/recall.go", "l.partWith(what, func(id *datadir.Identity) { id.Lost = what })"),
 	never("new-disk", "actors/node/lifecycle/succeed.go", "other.ID < s.ID()"),
 	also("missing-checkpoint", "cluster/replica/unsound.go", "settled(rec, index) >= rec.Index"),
-	{"missing-snapshot", "cluster/replica/unsound.go", "staged == nil ||", "ON || staged == nil ||"},
 	never("rot", "actors/node/integrity/keeper.go", "k.opts.ScrubInterval >= 0"),
 	before("drained-then-killed", "actors/node/lifecycle/present.go", "stored, err := l.Raft.Stored()", "return true, nil"),
 	never("dead-node", "actors/control/controller/actor.go", "slices.ContainsFunc(a.image.Brokers(), a.isDoubtful)"),

@@ -63,3 +63,21 @@ func TestMissingCheckpointCostsNoRecords(t *testing.T) {
 		})
 	}
 }
+
+// installed is a log that begins with a snapshot of the state at index 40.
+type installed struct{ Log }
+
+func (installed) Snapshot(uint64, uint64) wal.SnapshotRecord {
+	return wal.SnapshotRecord{Installed: true, Index: 40, StateIndex: 40}
+}
+
+// Goal: what a snapshot has brought must be in the checkpoint, or still with Raft: the log never had it.
+func TestWhatASnapshotBroughtMustBeSomewhere(t *testing.T) {
+	unsound := func(checkpoint uint64, staged bool) bool {
+		return IsUnsound(reaches(installed{}, func(uint64, uint64) bool { return staged }, 3, 1, "/data", checkpoint))
+	}
+	require.False(t, unsound(40, false))
+	require.False(t, unsound(0, true))
+	require.True(t, unsound(0, false))
+	require.True(t, unsound(39, false))
+}

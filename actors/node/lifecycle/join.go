@@ -112,6 +112,9 @@ func (l *Life) awaitShards(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return fmt.Errorf("shards are not ready: %w", ctx.Err())
 		default:
+			if _, err := l.standing(ctx); err != nil { // then the image names shards that it has left
+				return err
+			}
 			told, late = l.Work.Now(), true
 			l.SetStatus("waiting for the leaders of shards " + core.IDs(l.Shards.NotReady()))
 			l.Logger.Info().Msg(l.Status())

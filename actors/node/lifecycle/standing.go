@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"chronik/actors/node/core"
 	"chronik/actors/node/datadir"
@@ -117,10 +118,30 @@ func (l *Life) CheckStanding() {
 	})
 }
 
-// checkStanding ends the node if a peer that is reached again knows that the
-// cluster has gone on without it: its copy of the metadata never changes then.
-func (l *Life) checkStanding(peer string) {
-	ctx, cancel := l.Work.Within(context.Background(), core.AnswerTimeout)
+// standingPause is the time between two questions of a node that has no vote in the metadata.
+const standingPause = 2 * time.Second
+
+// WatchStanding has the other nodes asked in turn as long as this one has no vote in the metadata.
+// Raft lets such a replica keep its leader however long that is silent: if it has missed its own
+// removal, nothing else would tell.
+func (l *Life) WatchStanding() {
+	votes := func() bool { return l.Raft.Voters(core.MetaShard)[l.MetaReplica()] != "" }
+	if votes() {
+		return
+	}
+	l.Go("standing", func() {
+		for turn := 0; l.Pause(l.Living, standingPause) == nil && !votes(); turn++ {
+			if others := l.others(); len(others) > 0 {
+				l.checkStanding(l.Living, others[turn%len(others)].Name)
+			}
+		}
+	})
+}
+
+// checkStanding ends the node if a peer knows that the cluster has gone on without it: its
+// copy of the metadata never changes then.
+func (l *Life) checkStanding(ctx context.Context, peer string) {
+	ctx, cancel := l.Work.Within(ctx, core.AnswerTimeout)
 	defer cancel()
 	if err := l.standingBy(ctx, peer); err != nil {
 		l.End(err)

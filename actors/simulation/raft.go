@@ -185,7 +185,7 @@ func (p *peer) sync() {
 			return
 		}
 		if cuts == p.cuts {
-			p.disk.synced = upTo
+			p.disk.synced = max(p.disk.synced, upTo)
 			p.durable()
 		}
 		p.sync()

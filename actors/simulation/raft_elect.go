@@ -68,6 +68,7 @@ func (g *group) elect(p *peer) bool {
 		p.resign()
 	}
 	p.disk.term, p.leader = term, p.id
+	p.disk.synced = p.disk.last() // it asks for votes once its term is durable, which lies behind its entries
 	for _, m := range p.members.list {
 		if m.id != p.id && m.role != removed {
 			p.followers = append(p.followers, &follower{id: m.id, next: p.disk.last() + 1})

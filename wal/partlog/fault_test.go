@@ -3,7 +3,9 @@ package partlog
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
+	"hash/crc32"
 	"math"
 	"path/filepath"
 	"slices"
@@ -254,9 +256,6 @@ func checkFlip(t *testing.T, r *rig, mem *vfs.Mem, path string, at int64, bit in
 	c.opts.Budget = NewBudget(1 << 30)
 	c.live, c.ckpt, c.nextID, c.clock = cloneModels(r.live), cloneModels(r.ckpt), r.nextID, r.clock
 	if err := c.open(); err != nil {
-		if _, ok := errors.AsType[*VersionError](err); ok {
-			return true // a newer version: refused
-		}
 		t.Fatalf("bit %d of byte %d of %s: open: %v", bit, at, path, err)
 	}
 	defer c.s.Close()
@@ -476,17 +475,24 @@ func TestNewerSpillVersionIsRefused(t *testing.T) {
 	}
 	r.s.Close()
 	path := listFiles(t, mem, "/data/s1/r1/spill")[0]
-	info, err := mem.Stat(path)
+	sound, err := vfs.ReadFile(mem, path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	flipBit(t, mem, path, info.Size-spillFooter+24, 1)
-	err = r.open()
-	version, ok := errors.AsType[*VersionError](err)
-	if !ok || version.Version != 1|2<<24 || !strings.Contains(err.Error(), path) {
-		t.Fatal(err)
-	}
-	if _, err := mem.Stat(path); err != nil {
-		t.Fatal(err)
+	for version, longer := range map[uint32]int{2: 0, 3: 0, 4: 8} { // 3 is one bit away from 1
+		b := slices.Insert(slices.Clone(sound), len(sound)-spillFooter, make([]byte, longer)...)
+		footer := b[len(b)-spillFooter:]
+		binary.BigEndian.PutUint32(footer[24:], version)
+		binary.BigEndian.PutUint32(footer[28:], crc32.Checksum(b[binary.BigEndian.Uint64(footer[8:]):len(b)-12], castagnoli))
+		if err := vfs.ReplaceFile(mem, path, b); err != nil {
+			t.Fatal(err)
+		}
+		err = r.open()
+		if newer, ok := errors.AsType[*VersionError](err); !ok || newer.Version != version || !strings.Contains(err.Error(), path) {
+			t.Fatal(version, err)
+		}
+		if _, err := mem.Stat(path); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

@@ -82,7 +82,7 @@ type spillDirectoryRead struct {
 
 // readSpillDirectory reads the directory of a spill file. The footer says most things
 // twice, so that a file whose footer is damaged is not taken for one that has none. A newer
-// version is a [VersionError].
+// version is a [VersionError], unless the checksum is that of this one: then the number is damaged.
 func readSpillDirectory(fsys vfs.FS, path string, seq int64) (d spillDirectoryRead, err error) {
 	f, err := fsys.Open(path)
 	if err != nil {
@@ -98,8 +98,9 @@ func readSpillDirectory(fsys vfs.FS, path string, seq int64) (d spillDirectoryRe
 		return d, err
 	}
 	marked := string(footer[32:]) == spillMagic
+	var newer error
 	if version := binary.BigEndian.Uint32(footer[24:]); marked && version > spillVersion {
-		return d, &VersionError{Path: path, Version: version}
+		newer = &VersionError{Path: path, Version: version}
 	}
 	numbered := int64(binary.BigEndian.Uint64(footer[:])) == seq
 	pos := int64(binary.BigEndian.Uint64(footer[8:]))
@@ -108,7 +109,7 @@ func readSpillDirectory(fsys vfs.FS, path string, seq int64) (d spillDirectoryRe
 		byCount = size - spillFooter - int64(count)*spillEntryBytes
 	}
 	if d.found = marked && (numbered || pos == byCount) || numbered && pos == byCount; !d.found {
-		return d, nil
+		return d, newer
 	}
 	for _, at := range slices.Compact([]int64{pos, byCount}) {
 		if at < 0 || at > size-spillFooter || (size-spillFooter-at)%spillEntryBytes != 0 || size-at > maxSpillEntries*spillEntryBytes {
@@ -120,7 +121,7 @@ func readSpillDirectory(fsys vfs.FS, path string, seq int64) (d spillDirectoryRe
 		}
 		setSpillFooter(b, seq, at)
 		entries, ok := parseSpillDirectory(b, at)
-		if !ok && turnBack(b) {
+		if !ok && newer == nil && turnBack(b) {
 			entries, ok = parseSpillDirectory(b, at)
 		}
 		if ok {
@@ -130,7 +131,7 @@ func readSpillDirectory(fsys vfs.FS, path string, seq int64) (d spillDirectoryRe
 			d.entries, _ = parseSpillEntries(b[:len(b)-spillFooter], at)
 		}
 	}
-	return d, nil
+	return d, newer
 }
 
 // setSpillFooter writes what is known of the footer at the end of b, all but the CRC.

@@ -59,20 +59,21 @@ type run struct {
 	seg        int
 }
 
-// expired tells if all of a run is older than the given time.
+// expired tells if all of a run is older than the given time. Time 0 is none: markers bear it in a
+// shard that has yet to learn the time.
 func (v *View) expired(files *layout, x run, before int64) bool {
 	var maxTs int64
 	if x.bytes == 0 {
 		return true // everything in it was compacted away
 	}
 	if x.seg >= 0 {
-		if maxTs = v.segmentMaxTs(files, x.seg); maxTs == noTimestamp {
+		if maxTs = v.segmentMaxTs(files, x.seg); maxTs == noTimestamp || maxTs == 0 {
 			maxTs = v.log.written(&files.segs[x.seg])
 		}
 	} else {
 		maxTs = joinExtents(files.spill).maxTs
 	}
-	return maxTs >= 0 && maxTs < before
+	return maxTs > 0 && maxTs < before
 }
 
 // written returns when a segment was written last, or unknownTs.

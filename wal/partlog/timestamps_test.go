@@ -178,18 +178,14 @@ func TestR8EndOffsetForEpoch(t *testing.T) {
 }
 
 // Goal: records without timestamps do not stay for ever, nor keep what comes after them.
-// Method: three segments, of which the last one has timestamps of long ago.
+// Method: three segments; the first one has time 0, the last one timestamps of long ago.
 func TestRetentionWithoutTimestamps(t *testing.T) {
 	opts := testOptions(vfs.OS())
 	opts.Dir = t.TempDir()
 	s := mustOpen(t, opts)
 	l, m := mustCreate(t, s, 1, 0), &modelLog{}
 	for i := range 9 {
-		ts := int64(noTimestamp)
-		if i >= 6 {
-			ts = 1
-		}
-		mustAppend(t, l, m, testBatch(t, 1, 1250, ts, 'x'), 0)
+		mustAppend(t, l, m, testBatch(t, 1, 1250, []int64{0, noTimestamp, 1}[i/3], 'x'), 0)
 	}
 	mustFlush(t, s)
 	const day = 24 * 60 * 60 * 1000

@@ -179,6 +179,6 @@ func (l *Life) PeerChanged(peer string, up bool) {
 	}
 	l.askRecall(peer)
 	if l.Ready.Load() {
-		l.Work.Go("standing", func() { l.checkStanding(l.Living, peer) })
+		l.Work.Go("standing", func() { l.checkStanding(peer) })
 	}
 }

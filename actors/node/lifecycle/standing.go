@@ -132,7 +132,7 @@ func (l *Life) WatchStanding() {
 	l.Go("standing", func() {
 		for turn := 0; l.Pause(l.Living, standingPause) == nil && !votes(); turn++ {
 			if others := l.others(); len(others) > 0 {
-				l.checkStanding(l.Living, others[turn%len(others)].Name)
+				l.checkStanding(others[turn%len(others)].Name)
 			}
 		}
 	})
@@ -140,8 +140,8 @@ func (l *Life) WatchStanding() {
 
 // checkStanding ends the node if a peer knows that the cluster has gone on without it: its
 // copy of the metadata never changes then.
-func (l *Life) checkStanding(ctx context.Context, peer string) {
-	ctx, cancel := l.Work.Within(ctx, core.AnswerTimeout)
+func (l *Life) checkStanding(peer string) {
+	ctx, cancel := l.Work.Within(l.Living, core.AnswerTimeout)
 	defer cancel()
 	if err := l.standingBy(ctx, peer); err != nil {
 		l.End(err)

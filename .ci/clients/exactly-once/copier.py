@@ -17,7 +17,12 @@ COPIERS = 2
 CHUNK = 500
 SILENCE_SECONDS = 90
 SETTINGS = {"bootstrap.servers": os.environ["BOOTSTRAP"], "log_level": 0}
-COMMITTED = SETTINGS | {"auto.offset.reset": "earliest", "enable.auto.commit": False, "isolation.level": "read_committed"}
+COMMITTED = SETTINGS | {
+    "auto.offset.reset": "earliest",
+    "enable.auto.commit": False,
+    "isolation.level": "read_committed",
+    "metadata.recovery.strategy": "none",  # see READER in ../python/confluent.py
+}
 
 
 class Copier(threading.Thread):

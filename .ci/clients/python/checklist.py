@@ -57,8 +57,7 @@ def survive(adapter, topic):
     reader = threading.Thread(target=read, daemon=True)
     reader.start()
     adapter.produce_through(topic, want, lambda: subprocess.run(os.environ["FAULT"], shell=True, check=True))
-    reader.join(STEP_SECONDS)
-    must(not reader.is_alive(), "kill -9 of brokers: the reader does not end")
+    join(reader, "kill -9 of brokers: the reader")
     must(not errors, "\n".join(errors))
     compare("kill -9 of brokers", want, got)
 
@@ -67,6 +66,15 @@ def must(condition, sentence):
     """Fail with the sentence unless the condition holds."""
     if not condition:
         raise CheckFailed(sentence)
+
+
+def join(thread: threading.Thread, who: str) -> None:
+    """Wait for a thread. The call in which it hangs tells whether it waits for a broker or for its own library."""
+    thread.join(STEP_SECONDS)
+    frame = sys._current_frames().get(thread.ident or 0)
+    if thread.is_alive() and frame:
+        at = traceback.extract_stack(frame)[-1]
+        raise CheckFailed(f"{who} does not end: it is in {at.line} ({os.path.basename(at.filename)}:{at.lineno})")
 
 
 def records(tag, count=RECORDS):
@@ -156,8 +164,7 @@ def two_members(adapter, topic, group, want):
     until("both members saw records", lambda: all(set(s) & set(shared) for s in seen))
     stop.set()
     for t in threads:
-        t.join(STEP_SECONDS)
-        must(not t.is_alive(), "group: a member did not stop")
+        join(t, "group: a member")
     must(not errors, "\n".join(errors))
     must(set(seen[0] + seen[1]) == set(want), "group: the members saw records nobody produced")
 

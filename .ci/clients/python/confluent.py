@@ -9,6 +9,10 @@ from confluent_kafka.admin import AdminClient, NewTopic
 import checklist
 
 CONNECTION = {"bootstrap.servers": checklist.bootstrap(), **checklist.secured()}
+# A consumer that has lost all brokers bootstraps anew, and its threads can then deadlock:
+# github.com/confluentinc/librdkafka/issues/5476. Nodes that are killed in turn are lost together
+# for who is still backing off from the first ones.
+READER = CONNECTION | {"group.id": "none", "enable.auto.commit": False, "metadata.recovery.strategy": "none"}
 
 
 class Member:
@@ -105,9 +109,7 @@ class Adapter:
         checklist.must(not failures and not left, f"kill -9 of brokers: {left} left, errors {failures[:3]}")
 
     def _read(self, starts, count):
-        consumer = Consumer(
-            {**CONNECTION, "group.id": "none", "enable.auto.commit": False}
-        )
+        consumer = Consumer(READER)
         consumer.assign(starts)
         rows, deadline = [], time.monotonic() + checklist.STEP_SECONDS
         while len(rows) < count:

@@ -98,6 +98,9 @@ All of Kafka's are accepted and kept. Every other key is refused with INVALID_CO
 Topics with replication factor 2 get three replicas where there are three nodes: with two, each
 write would need both, and stop when one restarts. With two nodes the factor is refused, and so are
 reassignments to two replicas.
+
+For retention.ms, timestamp 0 is no timestamp: a segment that has no later one ages from its last
+write. Kafka takes 0 for the year 1970 and deletes the segment at once.
 `)
 	return b.String()
 }

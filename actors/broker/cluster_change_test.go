@@ -123,8 +123,7 @@ func TestNodesAreDrainedAndRemoved(t *testing.T) {
 	}
 	produce()
 
-	cfg := nodeConfig(t)
-	cfg.Join = []string{c.b[0].Addrs().Gossip}
+	cfg := c.joiner()
 	late, err := broker.Start(ctx, cfg)
 	require.NoError(t, err)
 	defer func() {

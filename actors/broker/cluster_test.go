@@ -119,6 +119,13 @@ func (c *trio) start(nodes ...int) {
 	}
 }
 
+// joiner returns the configuration of one more node.
+func (c *trio) joiner() broker.Config {
+	cfg := nodeConfig(c.t)
+	cfg.Join = []string{c.b[0].Addrs().Gossip}
+	return cfg
+}
+
 // stopAll stops the nodes at the same time: one after the other would hand over what it leads.
 func (c *trio) stopAll() {
 	var wg sync.WaitGroup

@@ -460,8 +460,7 @@ func TestRebalanceFillsNewNode(t *testing.T) {
 	require.NoError(t, err)
 	l := startLoad(ctx, t, cl, 2)
 	l.more(t, 200)
-	cfg := nodeConfig(t)
-	cfg.Join = []string{c.b[0].Addrs().Gossip}
+	cfg := c.joiner()
 	c.cfgs, c.b = append(c.cfgs, cfg), append(c.b, nil)
 	c.start(3)
 	eventually(t, func() bool {

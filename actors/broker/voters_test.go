@@ -141,8 +141,8 @@ func TestNodeWithoutAVoteLearnsThatItIsReplaced(t *testing.T) {
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	cfg := nodeConfig(t)
-	cfg.Join, cfg.Chaos = []string{c.b[0].Addrs().Gossip}, true
+	cfg := c.joiner()
+	cfg.Chaos = true
 	late, err := broker.Start(ctx, cfg)
 	require.NoError(t, err)
 	defer closeBroker(t, late)
@@ -200,8 +200,7 @@ func TestNodeServesBesideALostShard(t *testing.T) {
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	cfg := nodeConfig(t)
-	cfg.Join = []string{c.b[0].Addrs().Gossip}
+	cfg := c.joiner()
 	late, err := broker.Start(ctx, cfg)
 	require.NoError(t, err)
 	cl := client(t, c.b[0])

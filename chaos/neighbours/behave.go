@@ -106,14 +106,15 @@ func (c *client) run(ctx context.Context, n *node) (longest time.Duration, err e
 	for ctx.Err() == nil {
 		began := time.Now()
 		if p == nil {
-			if p, err = dial(ctx, n.kafka); err != nil {
-				break
-			}
+			p, err = dial(ctx, n.kafka)
 		}
-		if err = c.ask(p); err != nil {
+		if err == nil {
+			err = c.ask(p)
+		}
+		longest = max(longest, time.Since(began)) // also of a request that the end cuts short
+		if err != nil {
 			break
 		}
-		longest = max(longest, time.Since(began))
 		if c.fresh {
 			p.leave()
 			p = nil

@@ -121,7 +121,7 @@ func Run(ctx context.Context, opts Options) (r Report, err error) {
 
 // crowd has all clients at work for a while, and returns the longest waits of those that behave.
 func (n *node) crowd(ctx context.Context, opts *Options) (waits map[string]time.Duration, err error) {
-	ctx, cancel := context.WithTimeout(ctx, opts.For)
+	ctx, cancel := during(ctx, opts.For)
 	defer cancel()
 	all, err := clients()
 	if err != nil {
@@ -152,6 +152,17 @@ func (n *node) crowd(ctx context.Context, opts *Options) (waits map[string]time.
 	}
 	wg.Wait()
 	return waits, err
+}
+
+// during returns a context that ends after a while, but has no deadline: a dial takes that for its
+// socket's, and fails by it a moment before the context tells that it has ended.
+func during(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	timer := time.AfterFunc(d, cancel)
+	return ctx, func() {
+		timer.Stop()
+		cancel()
+	}
 }
 
 // held reads what the node holds from its metrics.

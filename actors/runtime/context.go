@@ -4,18 +4,15 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
 	"github.com/rs/zerolog"
 )
 
 // Context is what an actor may use of its surroundings. It is valid only inside
 // the actor's own methods, and only there may its methods be called.
 type Context struct {
-	self  *Ref
-	proto actor.Context // set when the instance starts
-	log   *zerolog.Logger
-	rng   *rand.Rand
-	kids  []*Ref
+	self *Ref
+	log  *zerolog.Logger
+	rng  *rand.Rand
 }
 
 // Self returns the actor's own Ref, to be given to others.
@@ -51,36 +48,6 @@ func (c *Context) Rand() *rand.Rand {
 		c.rng = rand.New(rand.NewPCG(c.self.sys.opts.Seed, hashName(c.self.name)))
 	}
 	return c.rng
-}
-
-// Spawn starts a child. A child is stopped before its parent stops or restarts,
-// and its name is a path of its own, not relative to the parent's.
-func (c *Context) Spawn(props Props) (*Ref, error) {
-	r, err := c.self.sys.spawn(props, c.proto)
-	if err != nil {
-		return nil, err
-	}
-	c.kids = append(c.children(), r)
-	return r, nil
-}
-
-// children returns the children that have not stopped, oldest first.
-func (c *Context) children() []*Ref {
-	live := c.kids[:0]
-	for _, k := range c.kids {
-		if !k.hasStopped() {
-			live = append(live, k)
-		}
-	}
-	clear(c.kids[len(live):])
-	c.kids = live
-	return live
-}
-
-func (r *Ref) hasStopped() bool {
-	r.box.mu.Lock()
-	defer r.box.mu.Unlock()
-	return r.life.stopped
 }
 
 // hashName is FNV-1a over the name.

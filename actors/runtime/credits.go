@@ -29,7 +29,6 @@ type Credits struct {
 	waiting  atomic.Int64
 	misuse   atomic.Uint64
 	squeezed atomic.Int64
-	owners   ownerList
 
 	mu    sync.Mutex
 	queue []*creditWaiter

@@ -106,28 +106,3 @@ func TestCreditsSqueeze(t *testing.T) {
 		require.False(t, c.TryAcquire(1))
 	})
 }
-
-// Goal: what each owner holds is known, and its own misuse is caught even while
-// others hold enough.
-func TestCreditOwners(t *testing.T) {
-	c := NewCredits("test", 10)
-	a, b := c.Owner("conn-1"), c.Owner("conn-2")
-	require.True(t, a.TryAcquire(4))
-	require.NoError(t, b.Acquire(t.Context(), 6))
-	require.False(t, a.TryAcquire(1))
-	require.Equal(t, []CreditUse{{"conn-2", 6}, {"conn-1", 4}}, c.Owners())
-	if invariant.Enabled {
-		require.Panics(t, func() { a.Release(5) })
-	} else {
-		a.Release(5)
-		require.EqualValues(t, 1, c.Misuses())
-		require.EqualValues(t, 6, c.InUse())
-		require.True(t, a.TryAcquire(4))
-	}
-	a.Release(4)
-	b.Release(6)
-	require.Zero(t, c.InUse())
-	require.Empty(t, c.Owners())
-	a.Close()
-	b.Close()
-}

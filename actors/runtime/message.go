@@ -13,8 +13,8 @@ type Actor interface {
 }
 
 // Starter is an actor that wants to be told before its first message. It runs
-// after every New, hence also after a restart: the place to rebuild state, to
-// create timers and to spawn children. A panic here counts as a failure.
+// after every New, hence also after a restart: the place to rebuild state and to
+// create timers. A panic here counts as a failure.
 type Starter interface {
 	// Started runs on the actor's worker before any Receive of this instance.
 	Started(ctx *Context)
@@ -24,7 +24,7 @@ type Starter interface {
 // reaches Receive afterwards. A panic in Stopping is recovered and logged; it
 // never brings the actor back.
 type Stopper interface {
-	// Stopping runs once, before the actor's children are stopped.
+	// Stopping runs once, on the actor's worker.
 	Stopping(ctx *Context)
 }
 

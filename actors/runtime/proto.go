@@ -27,30 +27,21 @@ var proto = sync.OnceValue(func() *library {
 	return &library{root: sys.Root.Copy().WithGuardian(strategy{})}
 })
 
-// start registers the actor with protoactor, as a child of parent if there is one.
-func (l *library) start(r *Ref, parent actor.Context) error {
+// start registers the actor with protoactor.
+func (l *library) start(r *Ref) error {
 	c := (*cell)(r)
 	props := actor.PropsFromProducer(
 		func() actor.Actor { return c },
 		actor.WithMailbox(func() actor.Mailbox { return &c.box }),
 		actor.WithDispatcher(r.sys.disp),
-		actor.WithSupervisor(strategy{}),
 	)
 	r.life.id = l.ids.Add(1)
-	var spawner actor.SpawnerContext = l.root
-	if parent != nil {
-		spawner = parent
-	}
-	_, err := spawner.SpawnNamed(props, strconv.FormatUint(r.life.id, 36))
+	_, err := l.root.SpawnNamed(props, strconv.FormatUint(r.life.id, 36))
 	return err
 }
 
 // forget lets go of an actor that is not stopped, also of one that has had no turn yet.
 func (l *library) forget(r *Ref) {
 	sys := l.root.ActorSystem()
-	pid := sys.NewLocalPID(strconv.FormatUint(r.life.id, 36))
-	if p := r.life.ctx.proto; p != nil {
-		pid = p.Self() // a child's name begins with its parent's
-	}
-	sys.ProcessRegistry.Remove(pid)
+	sys.ProcessRegistry.Remove(sys.NewLocalPID(strconv.FormatUint(r.life.id, 36)))
 }

@@ -1,8 +1,6 @@
 package runtime
 
 import (
-	"slices"
-
 	"github.com/asynkron/protoactor-go/actor"
 )
 
@@ -34,12 +32,11 @@ func (r *Ref) Class() string { return r.class.name }
 func (r *Ref) Depth() int { return r.box.depth() }
 
 // Stop stops the actor after the batch it is working on. The stop overtakes
-// waiting messages, which fail with [ErrStopped]. Children stop first.
+// waiting messages, which fail with [ErrStopped].
 func (r *Ref) Stop() { r.box.PostSystemMessage(stopMessage) }
 
-// Poison stops the actor after it has handled everything sent before. Children
-// are poisoned first and the actor still receives what they send while they
-// drain. What is sent to the actor later may fail with [ErrStopped].
+// Poison stops the actor after it has handled everything sent before.
+// What is sent to it later may fail with [ErrStopped].
 func (r *Ref) Poison() { r.box.enqueue(poisonMessage) }
 
 // Done returns a channel that is closed when the actor has stopped for good, its
@@ -54,6 +51,12 @@ func (r *Ref) Done() <-chan struct{} {
 		}
 	}
 	return r.life.done
+}
+
+func (r *Ref) hasStopped() bool {
+	r.box.mu.Lock()
+	defer r.box.mu.Unlock()
+	return r.life.stopped
 }
 
 // Err returns nil while the actor takes messages, and the reason for failing
@@ -107,7 +110,6 @@ type lifecycle struct {
 	timers      *Timer // armed ones
 	failures    *failureLog
 	incarnation uint32
-	draining    bool // poisoned, waits for its children
 	stopped     bool
 	done        chan struct{}
 }
@@ -121,13 +123,11 @@ func (c *cell) Receive(pctx actor.Context) {
 	case *delivery:
 		c.deliver()
 	case *actor.Started:
-		c.started(pctx)
+		c.started()
 	case *actor.Stopping:
 		c.stopping()
 	case *actor.Stopped:
 		c.stopped()
-	case *actor.Terminated:
-		c.childStopped()
 	}
 }
 
@@ -152,7 +152,8 @@ func (c *cell) deliver() {
 			a.Receive(ctx, msg)
 			continue
 		case *poison:
-			c.poisoned()
+			m.stopDelivery()
+			c.ref().Stop()
 			continue
 		}
 		m.current = msg
@@ -170,17 +171,13 @@ func (c *cell) deliver() {
 func (c *cell) ref() *Ref { return (*Ref)(c) }
 
 // started builds an instance, at spawn and at each restart.
-func (c *cell) started(pctx actor.Context) {
-	c.life.ctx.proto = pctx
+func (c *cell) started() {
 	c.life.incarnation++
 	a := c.life.newActor()
 	c.life.actor = a
 	c.life.drainer, _ = a.(Drainer)
 	if s, ok := a.(Starter); ok {
 		s.Started(&c.life.ctx)
-	}
-	if c.life.draining {
-		c.box.enqueue(poisonMessage) // the failure stopped the children it was waiting for
 	}
 }
 
@@ -225,26 +222,4 @@ func (c *cell) stopped() {
 		close(r.life.done)
 	}
 	r.box.mu.Unlock()
-}
-
-// poisoned is reached when everything before the mark was handled.
-func (c *cell) poisoned() {
-	kids := c.life.ctx.children()
-	if len(kids) == 0 {
-		c.box.stopDelivery()
-		c.ref().Stop()
-		return
-	}
-	c.life.draining = true
-	for _, k := range slices.Backward(kids) {
-		k.Poison()
-	}
-}
-
-// childStopped continues a drain that waited for the children.
-func (c *cell) childStopped() {
-	if c.life.draining && len(c.life.ctx.children()) == 0 {
-		c.life.draining = false
-		c.box.enqueue(poisonMessage)
-	}
 }

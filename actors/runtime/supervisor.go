@@ -90,8 +90,7 @@ func (l *failureLog) record(now time.Time, window time.Duration) int {
 // default stops an actor for good, silently, after ten failures in ten seconds,
 // and its backoff is linear with half a microsecond of jitter.
 //
-// It runs on the failing actor's worker for actors spawned by the System and on
-// the parent's worker for children. The failed actor is suspended meanwhile.
+// It runs on the failing actor's worker. The actor is suspended meanwhile.
 type strategy struct{}
 
 // HandleFailure implements protoactor's SupervisorStrategy.

@@ -251,87 +251,12 @@ func TestStopDuringBackoffIsFinal(t *testing.T) {
 	require.EqualValues(t, 1, lives.Load())
 }
 
-// Goal: children stop before their parent stops, and before its new instance
-// starts after a failure, so that their names are free again.
-func TestChildrenEndBeforeParent(t *testing.T) {
-	for seed := range uint64(100) {
-		sim := NewSim(seed, SimOptions{})
-		alive, lives := 0, 0
-		parent, err := sim.System().Spawn(Props{Name: "parent", New: func() Actor {
-			lives++
-			return &actorFunc{
-				started: func(ctx *Context) {
-					require.Zero(t, alive, "seed %d", seed)
-					for _, name := range []string{"child/1", "child/2"} {
-						_, err := ctx.Spawn(Props{Name: name, New: func() Actor {
-							return &actorFunc{
-								started:  func(*Context) { alive++ },
-								stopping: func(*Context) { alive-- },
-							}
-						}})
-						require.NoError(t, err, "seed %d", seed)
-					}
-				},
-				receive: func(*Context, any) { panic("x") },
-			}
-		}})
-		require.NoError(t, err)
-		sim.Run(1000)
-		require.Equal(t, 2, alive)
-		parent.Send(tick{})
-		sim.Run(1000)
-		require.Equal(t, 2, lives)
-		require.Equal(t, 2, alive, "seed %d", seed)
-		parent.Stop()
-		sim.Run(1000)
-		require.Zero(t, alive)
-		wait(t, parent.Done(), "parent")
-		require.Empty(t, sim.System().Refs())
-	}
-}
-
-// Goal: a child that fails is restarted by the same rules, and given up visibly.
-func TestChildIsSupervised(t *testing.T) {
-	sim := NewSim(3, SimOptions{})
-	var given error
-	childLives := 0
-	_, err := sim.System().Spawn(Props{Name: "parent", New: func() Actor {
-		return &actorFunc{started: func(ctx *Context) {
-			_, err := ctx.Spawn(Props{
-				Name: "child",
-				New: func() Actor {
-					childLives++
-					return &actorFunc{receive: func(*Context, any) { panic("x") }}
-				},
-				Supervision: Supervision{MaxFailures: 1, OnGiveUp: func(_ *Ref, err error) { given = err }},
-			})
-			require.NoError(t, err)
-		}}
-	}})
-	require.NoError(t, err)
-	sim.Run(100)
-	child := sim.System().Lookup("child")
-	child.Send(tick{})
-	sim.Run(100)
-	require.Equal(t, 2, childLives)
-	child.Send(tick{})
-	sim.Run(100)
-	require.Equal(t, 2, childLives)
-	require.Error(t, given)
-	wait(t, child.Done(), "child")
-	require.NotNil(t, sim.System().Lookup("parent"))
-}
-
-// Goal: no message reaches Receive after Stopping, even while children take their time.
+// Goal: no message reaches Receive after Stopping.
 func TestNoMessageAfterStopping(t *testing.T) {
 	for seed := range uint64(200) {
 		sim := NewSim(seed, SimOptions{})
 		stopping := false
-		parent := spawn(t, sim.System(), "parent", &actorFunc{
-			started: func(ctx *Context) {
-				_, err := ctx.Spawn(Props{Name: "child", New: func() Actor { return &actorFunc{} }})
-				require.NoError(t, err)
-			},
+		ref := spawn(t, sim.System(), "a", &actorFunc{
 			receive:  func(*Context, any) { require.False(t, stopping, "seed %d", seed) },
 			stopping: func(*Context) { stopping = true },
 		})
@@ -339,43 +264,13 @@ func TestNoMessageAfterStopping(t *testing.T) {
 		for range 10 {
 			q := &request{}
 			reqs = append(reqs, q)
-			sim.Go("send", func() { parent.Send(q) })
+			sim.Go("send", func() { ref.Send(q) })
 		}
-		sim.Go("stop", parent.Stop)
+		sim.Go("stop", ref.Stop)
 		sim.Run(1000)
-		wait(t, parent.Done(), "stop")
+		wait(t, ref.Done(), "stop")
 		for _, q := range reqs {
 			require.LessOrEqual(t, q.fails.Load(), int32(1))
 		}
-	}
-}
-
-// Goal: Poison of a parent drains the children first and still hands their last
-// messages to the parent.
-func TestPoisonDrainsSubtree(t *testing.T) {
-	for seed := range uint64(200) {
-		sim := NewSim(seed, SimOptions{Faults: SimFaults{Kill: 0.02, Budget: 3}})
-		acks := 0
-		parent := spawn(t, sim.System(), "parent", &actorFunc{
-			started: func(ctx *Context) {
-				self := ctx.Self()
-				_, err := ctx.Spawn(Props{Name: "child", New: func() Actor {
-					return &actorFunc{receive: func(*Context, any) { self.Send(&done{}) }}
-				}})
-				require.NoError(t, err)
-			},
-			receive: func(*Context, any) { acks++ },
-		})
-		sim.RunUntil(1000, func() bool { return sim.System().Lookup("child") != nil })
-		for range 5 {
-			sim.System().Lookup("child").Send(tick{})
-		}
-		parent.Poison()
-		sim.Run(10_000)
-		wait(t, parent.Done(), "parent")
-		if sim.Injected().Killed == 0 {
-			require.Equal(t, 5, acks, "seed %d", seed)
-		}
-		require.Empty(t, sim.System().Refs(), "seed %d", seed)
 	}
 }

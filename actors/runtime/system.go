@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 )
@@ -133,11 +132,9 @@ func newSystem(opts Options) *System {
 	return s
 }
 
-// Spawn starts an actor at the root. It returns [ErrNameExists] for a name in
+// Spawn starts an actor. It returns [ErrNameExists] for a name in
 // use and [ErrShutdown] after Shutdown; New and Started run later, on a worker.
-func (s *System) Spawn(props Props) (*Ref, error) { return s.spawn(props, nil) }
-
-func (s *System) spawn(props Props, parent actor.Context) (*Ref, error) {
+func (s *System) Spawn(props Props) (*Ref, error) {
 	if props.Name == "" || props.New == nil {
 		return nil, fmt.Errorf("spawn %q: name and New are required", props.Name)
 	}
@@ -161,7 +158,7 @@ func (s *System) spawn(props Props, parent actor.Context) (*Ref, error) {
 	s.mu.Unlock()
 	s.disp.adopt(&r.box)
 	s.faults.spawned(r)
-	if err := proto().start(r, parent); err != nil {
+	if err := proto().start(r); err != nil {
 		s.forget(r)
 		return nil, fmt.Errorf("spawn %q: %w", props.Name, err)
 	}

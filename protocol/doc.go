@@ -8,9 +8,8 @@
 // structs, and a fetch response is a list of slices in which the records are not
 // copied. kmsg is the oracle of both in the tests, at every version.
 //
-// A frame is owned explicitly: [BufferPool] hands out a [Frame] with one
-// reference, whoever keeps bytes of it retains it, and the last release gives the
-// memory back.
+// A frame is owned explicitly: [BufferPool] hands out a [Frame], and who has it
+// last releases it.
 //
 // The package is pure: no clock, no randomness, no goroutine, no logger, no I/O.
 // Nothing read from the network makes it panic or allocate more than a documented

@@ -27,28 +27,25 @@ func TestFrameClassesHoldTheirSizes(t *testing.T) {
 	require.Equal(t, -1, frameClass(1<<23+1))
 }
 
-// The memory must not be handed out again while somebody still holds a reference.
-func TestFrameLivesUntilItsLastRelease(t *testing.T) {
+// The memory must not be handed out again while somebody still holds it.
+func TestFrameLivesUntilItsRelease(t *testing.T) {
 	pool := new(BufferPool)
 	f := pool.Get(100)
 	copy(f.Bytes(), "held")
 	var wg sync.WaitGroup
 	for range 8 {
-		f.Retain()
 		wg.Go(func() {
 			other := pool.Get(100)
 			clear(other.Bytes())
 			other.Release()
 			if string(f.Bytes()[:4]) != "held" {
-				t.Error("content changed while retained")
+				t.Error("content changed while held")
 			}
-			f.Release()
 		})
 	}
 	wg.Wait()
 	f.Release()
 	require.Panics(t, f.Release)
-	require.Panics(t, func() { g := &Frame{}; g.Retain() })
 }
 
 func TestHeadersRoundTrip(t *testing.T) {

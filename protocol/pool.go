@@ -21,22 +21,18 @@ type BufferPool struct {
 	classes [frameClasses]sync.Pool
 }
 
-// Frame is a buffer with counted references. Whoever keeps a slice of Bytes beyond
-// the call it was given in must Retain the frame first and Release it afterwards.
-// Retain and Release may be called from any goroutine.
+// Frame is a buffer that has one owner, who releases it once, from any goroutine.
 type Frame struct {
-	data []byte
-	pool *sync.Pool // nil for frames beyond the largest class
-	refs atomic.Int32
+	data     []byte
+	pool     *sync.Pool // nil for frames beyond the largest class
+	released atomic.Bool
 }
 
-// Get returns a frame of n bytes with undefined content and one reference.
+// Get returns a frame of n bytes with undefined content.
 func (p *BufferPool) Get(n int) *Frame {
 	class := frameClass(n)
 	if class < 0 {
-		f := &Frame{data: make([]byte, n)}
-		f.refs.Store(1)
-		return f
+		return &Frame{data: make([]byte, n)}
 	}
 	pool := &p.classes[class]
 	f, ok := pool.Get().(*Frame)
@@ -44,7 +40,7 @@ func (p *BufferPool) Get(n int) *Frame {
 		f = &Frame{data: make([]byte, 1<<(class+minFrameShift)), pool: pool}
 	}
 	f.data = f.data[:n]
-	f.refs.Store(1)
+	f.released.Store(false)
 	return f
 }
 
@@ -59,27 +55,16 @@ func frameClass(n int) int {
 	return bits.Len(uint(n-1)) - minFrameShift
 }
 
-// Bytes returns the content. It must not be used after the last Release.
+// Bytes returns the content. It must not be used after Release.
 func (f *Frame) Bytes() []byte { return f.data }
 
 // Cap returns the bytes of memory that the frame takes, for accounting.
 func (f *Frame) Cap() int { return cap(f.data) }
 
-// Retain adds a reference.
-func (f *Frame) Retain() {
-	if f.refs.Add(1) <= 1 {
-		panic("protocol: frame retained after its last release")
-	}
-}
-
-// Release drops a reference; the last one gives the buffer back. One Release too
-// many is a bug in the caller and panics.
+// Release gives the buffer back. A second Release is a bug in the caller and panics.
 func (f *Frame) Release() {
-	switch n := f.refs.Add(-1); {
-	case n > 0:
-		return
-	case n < 0:
-		panic("protocol: frame released more often than retained")
+	if f.released.Swap(true) {
+		panic("protocol: frame released twice")
 	}
 	if f.pool != nil {
 		f.data = f.data[:cap(f.data)]

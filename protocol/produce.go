@@ -2,12 +2,10 @@ package protocol
 
 import "slices"
 
-// The versions of Produce that this package decodes. Kafka advertises 0 as the
-// lowest although it serves none below 3: librdkafka needs that (KAFKA-18659).
+// The versions of Produce that this package decodes.
 const (
-	ProduceMinVersion           int16 = 3
-	ProduceMaxVersion           int16 = 13
-	ProduceMinVersionAdvertised int16 = 0
+	ProduceMinVersion int16 = 3
+	ProduceMaxVersion int16 = 13
 )
 
 const (

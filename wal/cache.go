@@ -11,7 +11,6 @@ import (
 // copied: Raft never changes them. The replica's mu guards it.
 type entryCache struct {
 	entries []pb.Entry
-	bytes   int64
 }
 
 // first is the index of the oldest cached entry; only if not empty.
@@ -21,7 +20,7 @@ func (c *entryCache) covers(index uint64) bool {
 	return len(c.entries) > 0 && index >= c.first() && index <= c.entries[len(c.entries)-1].Index
 }
 
-func (c *entryCache) reset() { c.entries, c.bytes = nil, 0 }
+func (c *entryCache) reset() { c.entries = nil }
 
 // add appends entries, replacing cached ones from the first index on.
 func (c *entryCache) add(entries []pb.Entry) {
@@ -29,15 +28,11 @@ func (c *entryCache) add(entries []pb.Entry) {
 	if n := len(c.entries); n > 0 && c.entries[n-1].Index+1 != entries[0].Index {
 		c.reset()
 	}
-	for i := range entries {
-		c.bytes += cachedBytes(&entries[i])
-	}
 	c.entries = append(c.entries, entries...)
 }
 
 func (c *entryCache) truncate(index uint64) {
 	for n := len(c.entries); n > 0 && c.entries[n-1].Index >= index; n-- {
-		c.bytes -= cachedBytes(&c.entries[n-1])
 		c.entries[n-1] = pb.Entry{}
 		c.entries = c.entries[:n-1]
 	}
@@ -47,7 +42,6 @@ func (c *entryCache) truncate(index uint64) {
 func (c *entryCache) evict(index uint64) {
 	n := 0
 	for n < len(c.entries) && c.entries[n].Index < index {
-		c.bytes -= cachedBytes(&c.entries[n])
 		c.entries[n] = pb.Entry{} // the array lives on: let go of the command
 		n++
 	}

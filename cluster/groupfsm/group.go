@@ -113,7 +113,7 @@ type phaseTimers struct {
 // joining, so that leader elections and votes do not depend on map order.
 type group struct {
 	id           string
-	state, prev  GroupState
+	state        GroupState
 	stateMs      int64  // time of day when the state began
 	protocolType string // empty: none yet, a simple group
 	generation   int32
@@ -147,7 +147,7 @@ func (g *group) deleted() {
 }
 
 func (g *group) transition(to GroupState, dayMs int64) {
-	g.prev, g.state, g.stateMs = g.state, to, dayMs
+	g.state, g.stateMs = to, dayMs
 }
 
 func (g *group) member(id string) *member {
@@ -343,7 +343,7 @@ func groupFromMetadata(id string, meta *Metadata, dayMs int64) *group {
 	}
 	g.protocolType, g.generation = meta.ProtocolType, meta.Generation
 	if len(meta.Members) > 0 {
-		g.state, g.prev = Stable, CompletingRebalance
+		g.state = Stable
 		g.protocol, g.leader = meta.Protocol, meta.Leader
 	}
 	g.stateMs, g.resized = meta.StateTimestampMs, true

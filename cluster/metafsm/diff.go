@@ -6,10 +6,6 @@ import (
 	"strings"
 )
 
-// BrokerChange is a broker that differs; Before is nil for a new one, After
-// for one that is gone.
-type BrokerChange struct{ Before, After *Broker }
-
 // ShardChange is a shard that differs in anything, its partitions included.
 type ShardChange struct{ Before, After *Shard }
 
@@ -24,31 +20,21 @@ type PartitionChange struct {
 	Before, After Partition
 }
 
-// Changes is what differs between two images, each list in the order of its
-// ids, topics by name and then id.
+// Changes is what differs between two images for who hosts their shards, each list in the
+// order of its ids, topics by name and then id.
 type Changes struct {
-	Brokers    []BrokerChange
 	Shards     []ShardChange
 	Topics     []TopicChange
 	Partitions []PartitionChange
-	Features   bool // features or level differ
 	Moves      bool // the list of moves differs
 }
 
 // Diff returns what differs between two images of one machine. Its cost follows
 // the differences, not the size of the images, apart from one pass over the
-// brokers and shards. Safe for concurrent use.
+// shards. Safe for concurrent use.
 func Diff(before, after *Image) Changes {
-	c := Changes{
-		Features: before.level != after.level || !slices.Equal(before.features, after.features),
-		Moves:    !slices.Equal(before.moves, after.moves),
-	}
-	mergeSorted(before.brokers, after.brokers, func(b *Broker) int64 { return int64(b.ID) }, func(b, a *Broker) {
-		c.Brokers = append(c.Brokers, BrokerChange{b, a})
-	})
-	mergeSorted(before.shards, after.shards, func(s *Shard) int64 { return int64(s.ID) }, func(b, a *Shard) { //nolint:gosec // below maxCounter
-		c.Shards = append(c.Shards, ShardChange{b, a})
-	})
+	c := Changes{Moves: !slices.Equal(before.moves, after.moves)}
+	c.addShards(before.shards, after.shards)
 	trieCompare(before.topics.byID.root, after.topics.byID.root, 0, func(_ TopicID, b, a **Topic) {
 		c.addTopic(deref(b), deref(a))
 	})
@@ -97,22 +83,20 @@ func (c *Changes) addTopic(before, after *Topic) {
 	}
 }
 
-// mergeSorted calls fn for each key whose pointers differ between two slices
-// sorted by key.
-func mergeSorted[T any](before, after []*T, key func(*T) int64, fn func(b, a *T)) {
+// addShards compares two lists in the order of their ids.
+func (c *Changes) addShards(before, after []*Shard) {
 	for len(before) > 0 || len(after) > 0 {
+		var s ShardChange
 		switch {
-		case len(after) == 0 || (len(before) > 0 && key(before[0]) < key(after[0])):
-			fn(before[0], nil)
-			before = before[1:]
-		case len(before) == 0 || key(after[0]) < key(before[0]):
-			fn(nil, after[0])
-			after = after[1:]
+		case len(after) == 0 || (len(before) > 0 && before[0].ID < after[0].ID):
+			s.Before, before = before[0], before[1:]
+		case len(before) == 0 || after[0].ID < before[0].ID:
+			s.After, after = after[0], after[1:]
 		default:
-			if before[0] != after[0] {
-				fn(before[0], after[0])
-			}
-			before, after = before[1:], after[1:]
+			s, before, after = ShardChange{before[0], after[0]}, before[1:], after[1:]
+		}
+		if s.Before != s.After {
+			c.Shards = append(c.Shards, s)
 		}
 	}
 }

@@ -288,7 +288,7 @@ func checkDiff(t *rapid.T, before, after *Image) {
 	}
 }
 
-func TestDiffOfBrokersShardsAndFeatures(t *testing.T) {
+func TestDiffOfShardsAndMoves(t *testing.T) {
 	r := formed(t, 3)
 	before := r.m.Image()
 	require.Equal(t, Changes{}, Diff(before, before))
@@ -301,16 +301,13 @@ func TestDiffOfBrokersShardsAndFeatures(t *testing.T) {
 	r.must(&BeginMove{Partition: 1, To: 3})
 	after := r.m.Image()
 	d := Diff(before, after)
-	require.Equal(t, []BrokerChange{{before.Broker(2), after.Broker(2)}, {nil, after.Broker(4)}}, d.Brokers)
 	var members []string
 	for _, c := range d.Shards {
 		members = append(members, fmt.Sprintf("%d %v", c.After.ID, c.MembersChanged()))
 	}
 	require.Equal(t, []string{"3 true", "4 false", "5 true"}, members)
-	require.True(t, d.Features)
 	require.True(t, d.Moves)
 	back := Diff(after, before)
-	require.Nil(t, back.Brokers[1].After)
 	require.Nil(t, back.Shards[2].After)
 	require.True(t, back.Shards[2].MembersChanged())
 }

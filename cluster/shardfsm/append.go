@@ -130,35 +130,3 @@ func judgeSequence(s *producer, b batch.Batch) (Code, *seenBatch) {
 	}
 	return CodeOK, nil
 }
-
-// Peeked is what [Machine.Peek] can say of a batch.
-type Peeked struct {
-	Code         Code // CodeDuplicate or CodeInvalidProducerEpoch
-	BaseOffset   int64
-	AppendTimeMs int64
-	LogStart     int64
-}
-
-// Peek answers for a batch that need not be proposed: a proven duplicate, or a
-// producer epoch that is proven stale (rule R4). It returns false for all other
-// batches, which only Apply can judge. It changes nothing and allocates
-// nothing. Like everything here it may run on the apply goroutine alone, so a
-// leader asks between two entries, not from a connection.
-func (m *Machine) Peek(partition uint64, b batch.Batch) (Peeked, bool) {
-	p := m.parts[partition]
-	if p == nil || p.sealed || !wellFormed(b) || b.ProducerID() < 0 {
-		return Peeked{}, false
-	}
-	s := p.producer(b.ProducerID())
-	if s == nil {
-		return Peeked{}, false
-	}
-	switch code, seen := m.judge(s, b, &entry.Append{}); code {
-	case CodeDuplicate:
-		return Peeked{Code: code, BaseOffset: seen.base, AppendTimeMs: seen.appendMs, LogStart: p.logStart}, true
-	case CodeInvalidProducerEpoch:
-		return Peeked{Code: code, BaseOffset: noOffset, AppendTimeMs: noTimestamp, LogStart: p.logStart}, true
-	default:
-		return Peeked{}, false
-	}
-}

@@ -68,17 +68,6 @@ func TestApplyOfAppendsDoesNotAllocate(t *testing.T) {
 	}
 }
 
-func TestPeekDoesNotAllocate(t *testing.T) {
-	d := led(t, 1)
-	b := idem(7, 0, 0, 1)
-	d.append(1, b)
-	require.Zero(t, testing.AllocsPerRun(100, func() {
-		if _, proven := d.m.Peek(1, b); !proven {
-			t.Error("not proven")
-		}
-	}))
-}
-
 // A partition without producers costs at most 250 bytes, its place in the
 // machine's index included; a producer that has written once costs 48 and its place in the table.
 func TestMemoryOfIdlePartitions(t *testing.T) {

@@ -8,7 +8,6 @@ import (
 	"pgregory.net/rapid"
 
 	"chronik/cluster/entry"
-	"chronik/protocol/batch"
 )
 
 // R4: Kafka's rules for idempotent producers (KIP-98, KIP-360, KIP-890), one
@@ -69,18 +68,11 @@ func TestR4IdempotenceFollowsKafka(t *testing.T) {
 			d := led(t, 1)
 			for i, s := range steps {
 				b := idem(7, s.epoch, s.seq, s.n)
-				peeked, proven := d.m.Peek(1, b)
 				got := d.append(1, b)
 				require.Equal(t, s.code, got.Code, "step %d", i)
 				require.Equal(t, s.base, got.BaseOffset, "step %d", i)
 				require.Equal(t, s.code == CodeOK, got.Batch != nil, "step %d", i)
 				require.Equal(t, s.code == CodeOK, got.Changed, "step %d", i)
-
-				// The fast path says what apply says, for what can be proven, and nothing else.
-				require.Equal(t, s.code == CodeDuplicate || s.code == CodeInvalidProducerEpoch, proven, "step %d", i)
-				if proven {
-					require.Equal(t, Peeked{Code: s.code, BaseOffset: s.base, AppendTimeMs: -1}, peeked)
-				}
 				d.m = restored(t, d.m)
 			}
 		})
@@ -120,9 +112,6 @@ func TestR4DuplicateGetsOriginalAppendTime(t *testing.T) {
 	require.Equal(t, int64(123_456), got.AppendTimeMs)
 	require.Equal(t, int64(1), got.LogStart)
 	require.Equal(t, int64(2), got.NextOffset)
-	peeked, ok := d.m.Peek(1, retry)
-	require.True(t, ok)
-	require.Equal(t, Peeked{Code: CodeDuplicate, BaseOffset: 0, AppendTimeMs: 123_456, LogStart: 1}, peeked)
 
 	require.Equal(t, int64(-1), d.append(1, idem(8, 0, 0, 1)).AppendTimeMs, "create time is not reported")
 	require.Equal(t, int64(-1), d.append(1, spec{pid: 9, stamped: true, ts: -5}.build()).AppendTimeMs)
@@ -174,22 +163,6 @@ func TestR5ExpireProducers(t *testing.T) {
 	require.False(t, known)
 	require.Equal(t, CodeOK, d.append(1, idem(3, 0, 17, 1)).Code, "an expired producer goes on with its next sequence")
 	require.Equal(t, CodeUnknownPartition, d.one(entry.ExpireProducers{Partition: 9}).Code)
-}
-
-func TestPeekKnowsNothingOfOtherBatches(t *testing.T) {
-	d := led(t, 1)
-	d.append(1, idem(7, 1, 0, 1))
-	for name, b := range map[string]batch.Batch{
-		"new": idem(7, 1, 1, 1), "gap": idem(7, 1, 5, 1), "other": idem(8, 0, 0, 1), "plain": plain(1), "next epoch": idem(7, 2, 4, 1),
-	} {
-		_, proven := d.m.Peek(1, b)
-		require.False(t, proven, name)
-	}
-	_, proven := d.m.Peek(2, idem(7, 1, 0, 1))
-	require.False(t, proven)
-	d.one(entry.Seal{Partition: 1})
-	_, proven = d.m.Peek(1, idem(7, 1, 0, 1))
-	require.False(t, proven, "a sealed partition answers through apply")
 }
 
 // Goal: IdleLimit foretells if an expiry changes anything, and how many producers stay.

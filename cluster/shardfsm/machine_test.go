@@ -262,8 +262,6 @@ func TestMalformedBatchesAreRefused(t *testing.T) {
 		got := d.append(1, b)
 		require.Equal(t, CodeInvalidBatch, got.Code, name)
 		require.Nil(t, got.Batch, name)
-		_, known := d.m.Peek(1, b)
-		require.False(t, known, name)
 	}
 	require.Zero(t, d.view(1).NextOffset())
 

@@ -256,12 +256,7 @@ func (x *model) retry() {
 		return
 	}
 	again := spec{pid: b.pid, epoch: b.pepoch, seq: b.seq, n: int(b.end - b.base), txn: b.txn}.build()
-	peeked, proven := x.m.Peek(id, again)
 	x.do(entry.Append{Partition: id, Batch: again})
-	if proven {
-		require.Equal(x.rt, peeked.Code, x.out.Items[0].Code)
-		require.Equal(x.rt, peeked.BaseOffset, x.out.Items[0].BaseOffset)
-	}
 }
 
 func (x *model) drawMarker() any {

@@ -2,8 +2,6 @@ package txnfsm
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"time"
 )
 
@@ -36,21 +34,4 @@ func (c *Config) EnsureDefaults() {
 	c.MarkerPatience = cmp.Or(c.MarkerPatience, 100*time.Millisecond)
 	c.MarkerPatience = max(c.MarkerPatience, 0)
 	c.Retry = cmp.Or(c.Retry, time.Second)
-}
-
-var errNotPositive = errors.New("must be at least 1 ms")
-
-// Validate returns an error that names the first setting out of range.
-func (c *Config) Validate() error {
-	switch {
-	case c.MaxTimeout < time.Millisecond:
-		return fmt.Errorf("transaction.max.timeout.ms: %w", errNotPositive)
-	case c.IDExpiration < time.Millisecond:
-		return fmt.Errorf("transactional.id.expiration.ms: %w", errNotPositive)
-	case c.CleanupInterval < time.Millisecond:
-		return fmt.Errorf("transaction.remove.expired.transaction.cleanup.interval.ms: %w", errNotPositive)
-	case c.Retry < time.Millisecond:
-		return fmt.Errorf("pause before another try: %w", errNotPositive)
-	}
-	return nil
 }

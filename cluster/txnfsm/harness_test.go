@@ -50,7 +50,6 @@ func newWorld(t require.TestingT, cfg Config) *world {
 		waiting: map[uint64]kmsg.Request{}, answers: map[uint64]kmsg.Response{},
 	}
 	w.cfg.EnsureDefaults()
-	require.NoError(t, w.cfg.Validate())
 	w.lead()
 	return w
 }

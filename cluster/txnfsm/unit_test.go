@@ -9,18 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func TestConfigDefaultsAndValidation(t *testing.T) {
+func TestConfigDefaults(t *testing.T) {
 	var c Config
 	c.EnsureDefaults()
-	require.NoError(t, c.Validate())
 	require.Equal(t, Config{MaxTimeout: 15 * time.Minute, IDExpiration: 7 * 24 * time.Hour, CleanupInterval: time.Hour, MarkerPatience: 100 * time.Millisecond, Retry: time.Second}, c)
 	none := Config{MarkerPatience: -1}
 	none.EnsureDefaults()
 	require.Zero(t, none.MarkerPatience)
-	for _, bad := range []Config{{MaxTimeout: -1}, {IDExpiration: -1}, {Retry: -1}} {
-		bad.EnsureDefaults()
-		require.Error(t, bad.Validate(), "%+v", bad)
-	}
 }
 
 // open returns a world in which producer 7 with epoch 5 has a transaction with a0, a1 and b0.

@@ -73,7 +73,7 @@ func (a *actor) startJoin(ctx *runtime.Context) {
 	d.spawn("join", func() {
 		n, err := d.gossip.Join(d.ctx, addrs)
 		d.joining.Store(false)
-		d.send(&joinDone{addrs: addrs, reached: n, err: err})
+		d.send(&joinDone{reached: n, err: err})
 	})
 }
 

@@ -42,7 +42,6 @@ type (
 	joinDue  struct{}
 	saveDue  struct{}
 	joinDone struct {
-		addrs   []string
 		reached int
 		err     error
 	}

@@ -61,7 +61,6 @@ type outgoing struct {
 	ref       *runtime.Ref // the link
 	lane      raft.Lane
 	gen       uint64
-	hello     hello
 	clustered bool
 	conn      conn
 	out       *outbox
@@ -73,7 +72,7 @@ type outgoing struct {
 
 func newOutgoing(p *peer, ref *runtime.Ref, h hello, a answer, c conn) *outgoing {
 	s := &outgoing{
-		p: p, ref: ref, lane: h.lane, gen: h.generation, hello: h, conn: c,
+		p: p, ref: ref, lane: h.lane, gen: h.generation, conn: c,
 		clustered: h.cluster != "" && a.cluster != "",
 		out:       newOutbox(p.n.opts.Limits.Windows[h.lane], c.notify),
 	}

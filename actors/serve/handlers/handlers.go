@@ -95,8 +95,6 @@ type Options struct {
 	// GuardsLogins tells if the Authorizer counts, then only for clients of listeners that ask
 	// for a login; nil: it always does, for all.
 	GuardsLogins func() bool
-	// StorageFull tells if the disk is nearly full.
-	StorageFull func() bool
 	// DiskUsage returns the size of the disk that holds the data directory and
 	// what can still be written, in bytes; false if that cannot be told.
 	DiskUsage func() (total, usable int64, ok bool)

@@ -175,7 +175,6 @@ type AppliedItem struct {
 	NextOffset   int64
 	AppendTimeMs int64
 	LeaderEpoch  int32
-	Kind         entry.Kind
 	Code         shardfsm.Code
 }
 
@@ -199,7 +198,7 @@ func (m *Applied) Add(res *shardfsm.Result) {
 		it := &res.Items[i]
 		m.items = append(m.items, AppliedItem{
 			Partition: it.Partition, BaseOffset: it.BaseOffset, LogStart: it.LogStart,
-			NextOffset: it.NextOffset, AppendTimeMs: it.AppendTimeMs, LeaderEpoch: it.LeaderEpoch, Kind: it.Kind, Code: it.Code,
+			NextOffset: it.NextOffset, AppendTimeMs: it.AppendTimeMs, LeaderEpoch: it.LeaderEpoch, Code: it.Code,
 		})
 	}
 	m.Entries = append(m.Entries, e)

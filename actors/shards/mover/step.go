@@ -22,12 +22,11 @@ func EpochBaseAbove(epoch int32) int32 {
 
 // outcome is what a step has done.
 type outcome struct {
-	bytes  int64 // imported
-	have   int64 // about how many bytes are here, -1 if that is not known
-	left   int64 // about how many bytes are missing, -1 if that is not known
-	paced  bool  // the import counts against the rate
-	sealed bool
-	done   bool
+	bytes int64 // imported
+	have  int64 // about how many bytes are here, -1 if that is not known
+	left  int64 // about how many bytes are missing, -1 if that is not known
+	paced bool  // the import counts against the rate
+	done  bool
 }
 
 // step does the next thing for a move. It touches nothing of an actor.
@@ -125,7 +124,6 @@ func (s *step) complete(ctx context.Context, from int64) error {
 	if err != nil {
 		return fmt.Errorf("seal: %w", err)
 	}
-	s.out.sealed = true
 	for from < moved.End {
 		if _, err := s.pull(ctx, from, s.opts.ChunkBytes); err != nil {
 			return err

@@ -123,6 +123,21 @@ func TestGate(t *testing.T) {
 	require.ErrorContains(t, err, "undefined: work")
 }
 
+// Goal: what a run does once is not taken for dearer operations.
+func TestCountTellsOperationsFromRuns(t *testing.T) {
+	for _, c := range []struct {
+		each, once [2]float64 // in the base and in the tree
+		dearer     bool
+	}{
+		{each: [2]float64{12_000, 12_000}, once: [2]float64{5e6, 9e6}},
+		{each: [2]float64{12_000, 13_200}, dearer: true},
+	} {
+		p := pair{before: figures{ns: countedNs / 1200}, after: figures{ns: countedNs / 1200}}
+		require.NoError(t, p.count(func(side, n int) (float64, error) { return c.once[side] + c.each[side]*float64(n), nil }))
+		require.Equal(t, c.dearer, p.instructionLimit().exceeded(p.before.instructions, p.after.instructions), "%+v", c)
+	}
+}
+
 // Goal: what got dearer on purpose can be let through, and nothing else with it.
 func TestAllow(t *testing.T) {
 	dearer := figures{allocs: 1}

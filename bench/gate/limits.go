@@ -25,7 +25,7 @@ func (l limit) exceeded(before, after float64) bool {
 }
 
 const (
-	// instructionShare is more than what counts of the same binary differ by,
+	// instructionShare is more than what long counts of the same binary differ by,
 	// which is 3 % at most, whatever else the machine does; the compiler's choices about
 	// unchanged code make up the rest.
 	instructionShare = 0.05

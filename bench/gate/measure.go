@@ -32,9 +32,6 @@ const (
 	// countedNs is how much work instructions are counted for, by the time that it
 	// takes without Valgrind: a hundred times what the start of a process varies by.
 	countedNs = 10e6
-	// counts is how often instructions are counted in both trees before it is
-	// believed that there are more of them. The least counts.
-	counts = 2
 )
 
 // environment leaves the benchmark's goroutines alone: no collector that empties
@@ -174,7 +171,13 @@ func countPackage(ctx context.Context, pkg string, pairs []*pair, trees [2]*tree
 		if p.pkg != pkg {
 			continue
 		}
-		if err := p.count(ctx, trees, start); err != nil {
+		// Each level of a benchmark's name is an expression of its own.
+		pattern := "^" + strings.Join(strings.Split(regexp.QuoteMeta(prefix+p.name), "/"), "$/^") + "$"
+		err := p.count(func(side, n int) (float64, error) {
+			total, err := instructions(ctx, trees[side], pkg, pattern, n)
+			return total - start[side], err
+		})
+		if err != nil {
 			p.before.instructions, p.after.instructions = 0, 0
 			return err
 		}
@@ -182,24 +185,21 @@ func countPackage(ctx context.Context, pkg string, pairs []*pair, trees [2]*tree
 	return nil
 }
 
-// count counts the instructions of an operation in both trees, without those
-// that the process takes to start.
-func (p *pair) count(ctx context.Context, trees [2]*tree, start [2]float64) error {
-	p.counted = max(10, int(countedNs/min(p.before.ns, p.after.ns)))
-	// Each level of a benchmark's name is an expression of its own.
-	pattern := "^" + strings.Join(strings.Split(regexp.QuoteMeta(prefix+p.name), "/"), "$/^") + "$"
-	for range counts {
+// count finds the instructions of an operation in both trees from those of a run of n. It believes
+// that there are more of them only if longer runs say so, too: what a benchmark does once, or
+// in the background, differs by millions between two runs of the same binary.
+func (p *pair) count(run func(side, n int) (float64, error)) error {
+	for _, times := range []int{1, 4, 8} {
+		p.counted = times * max(10, int(countedNs/min(p.before.ns, p.after.ns)))
 		for side, f := range []*figures{&p.before, &p.after} {
-			total, err := instructions(ctx, trees[side], p.pkg, pattern, p.counted)
+			total, err := run(side, p.counted)
 			if err != nil {
 				return err
 			}
-			if one := (total - start[side]) / float64(p.counted); f.instructions == 0 || one < f.instructions {
-				f.instructions = one
-			}
+			f.instructions = total / float64(p.counted)
 		}
 		if !p.instructionLimit().exceeded(p.before.instructions, p.after.instructions) {
-			return nil
+			break
 		}
 	}
 	return nil

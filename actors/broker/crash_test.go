@@ -248,7 +248,7 @@ func workUntil(ctx context.Context, t *testing.T, b *broker.Broker, disk *vfs.Me
 	wg.Wait()
 	committer.Close()
 	if orderly {
-		return disk, w
+		return disk, w.know() // a closed client may still be telling of its last records
 	}
 	closeBroker(t, b)
 	return copied, known

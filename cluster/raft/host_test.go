@@ -326,20 +326,26 @@ func TestCutWaitsForRoom(t *testing.T) {
 	disk, sm := vfs.NewFault(vfs.OS()), newMemory()
 	n := startNode(t, t.TempDir(), sm, func(o *Options) { o.FS = disk })
 	const ops = vfs.OpMkdir | vfs.OpCreate | vfs.OpWrite | vfs.OpSync | vfs.OpRename
-	for nth := 1; ; nth++ {
+	for cmds, nth := 1, 1; ; cmds++ {
+		require.Less(t, cmds, 1000, "Raft takes no record")
 		n.propose(string(bytes.Repeat([]byte("x"), 4<<10)))
-		sm.waitFor(nth)
-		index := sm.applied()
+		sm.waitFor(cmds)
+		index, recorded := sm.applied(), n.log.Snapshot(testShard, testReplica).Index
 		n.log.SetCheckpoint(testShard, testReplica, index)
 		full := disk.Inject(vfs.Rule{Ops: ops, Nth: nth, Err: syscall.ENOSPC})
 		err := n.host.Compact(deadline(t), testShard, index, true)
 		full.Remove()
-		if full.Fired() == 0 {
-			require.NoError(t, err)
+		if full.Fired() > 0 {
+			require.ErrorIs(t, err, syscall.ENOSPC)
+			nth++
+			continue
+		}
+		require.NoError(t, err)
+		// Raft notes a moment after the machine that an entry is applied, and has no news till then.
+		if n.log.Snapshot(testShard, testReplica).Index > recorded {
 			require.Greater(t, nth, 5)
 			break
 		}
-		require.ErrorIs(t, err, syscall.ENOSPC)
 	}
 	require.Eventually(t, func() bool {
 		if n.log.BytesBetween(testShard, testReplica, 0, sm.applied()-2) == 0 {

@@ -72,12 +72,27 @@ func TestStoresOfJava(t *testing.T) {
 	}
 }
 
+// Goal: a backslash at the end of a line, as after a path of Windows, shows no secret of the next one.
+func TestJoinedLineTellsNoSecret(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "f")
+	for _, key := range quoted {
+		for _, secret := range []string{Password, jaas, trustPass, storePass, keyPass, keyPEM, "ssl.key.pem"} {
+			require.NoError(t, os.WriteFile(path, fmt.Appendf(nil, "%s=value\\\n%s = s3cr3t\n", key, secret), 0o600))
+			_, err := ReadFile(path)
+			require.ErrorContains(t, err, "part of "+key+": remove the backslash", secret)
+			require.NotContains(t, err.Error(), "s3cr3t")
+		}
+	}
+}
+
 // Goal: whatever a file holds, reading it ends, and no error tells its secrets.
 func FuzzSettings(f *testing.F) {
 	f.Add("plain.PlainLoginModule required username=\"a\" password=\"%s\";", "SASL_PLAINTEXT")
 	f.Add("ScramLoginModule required username=a password='%s' tokenauth=\"true\";", "SASL_SSL")
 	f.Add("Krb5LoginModule required %s", "SASL_SSL")
 	f.Add("\\\n\\u00zz %s =", "x")
+	f.Add("", "\\")
 	f.Fuzz(func(t *testing.T, entry, protocol string) {
 		const secret = "s3cr3t-Word"
 		path := filepath.Join(t.TempDir(), "f")

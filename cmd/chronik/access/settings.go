@@ -51,6 +51,13 @@ var aliases = map[string]string{
 	"ssl.key.pem":          keyPEM,
 }
 
+// A backslash at the end of a line joins the next one to it. So the line of a secret could get into
+// one of the values that messages quote.
+var (
+	quoted     = []string{Protocol, Bootstrap, Mechanism, User, TrustFile, CertFile, KeyFile, storeFile}
+	secretLine = regexp.MustCompile(`(sasl|ssl)\.([a-z]+\.)?(password|jaas\.config|key|key\.pem)[\s=:]`)
+)
+
 // ReadFile reads a properties file as Java's clients do. What is no business of a
 // connection in it, such as acks, has no effect.
 func ReadFile(path string) (Settings, error) {
@@ -71,6 +78,9 @@ func ReadFile(path string) (Settings, error) {
 		value, _ := all.Get(key)
 		if known, ok := aliases[key]; ok {
 			key = known
+		}
+		if slices.Contains(quoted, key) && secretLine.MatchString(value) {
+			return nil, fmt.Errorf("%s: the line of a secret is part of %s: remove the backslash at the end of the line before it", path, key)
 		}
 		s[key] = strings.TrimRight(value, " \t")
 	}

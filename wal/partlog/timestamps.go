@@ -205,6 +205,9 @@ func (v *View) searchRun(q *timeQuery, w walker, hint *timeHint) error {
 		if err != nil {
 			return err
 		}
+		if hint != nil && h.MaxTimestamp() > hint.ts {
+			return errIndexMismatch // else the search could end before the entry is compared
+		}
 		if hint != nil && h.LastOffset() >= hint.offset {
 			if h.LastOffset() != hint.offset || h.MaxTimestamp() != hint.ts {
 				return errIndexMismatch

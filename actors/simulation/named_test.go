@@ -67,7 +67,7 @@ func TestNamedSeeds(t *testing.T) {
 		{"decision-reversed", 12, transacting},
 		{"stable-ahead", 1, transacting},
 		{"aborted-missed", 6, transacting},
-		{"forgotten-read", 36, transacting},
+		{"forgotten-read", 260, transacting},
 		{"pending-dropped", 23, transacting},
 		{"offsets-behind", 1, transacting},
 	} {

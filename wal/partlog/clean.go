@@ -110,7 +110,7 @@ type cleanPass struct {
 	keys keyMap
 	end  int64 // records at or above are kept as they are
 
-	copies bool // segments are replaced even if nothing goes
+	copies bool // segments are replaced as they are
 
 	committing map[int64]struct{} // producers with records since their last marker that are kept
 

@@ -28,6 +28,9 @@ func (p *cleanPass) clean(group []segment) error {
 	changed := p.copies || len(group) > 1 || min(last.end, p.end) != last.cleanEnd()
 	for i := range group {
 		err = p.each(&group[i], 0, func(b batch.Batch) error {
+			if p.copies {
+				return w.add(b)
+			}
 			kept, err := p.keep(b)
 			if err != nil {
 				return errors.Join(&CorruptionError{Path: p.s.path(p.l.segmentKey(&group[i])), Offset: b.BaseOffset(), Err: errBadRecords}, err)

@@ -17,7 +17,12 @@ import (
 // timestamps ts, ts+1, ...
 func testBatch(t fataler, n, valueBytes int, ts int64, fill byte) []byte {
 	t.Helper()
-	b := batch.NewBuilder(batch.Options{})
+	return testBatchOf(t, batch.Options{}, n, valueBytes, ts, fill)
+}
+
+func testBatchOf(t fataler, opts batch.Options, n, valueBytes int, ts int64, fill byte) []byte {
+	t.Helper()
+	b := batch.NewBuilder(opts)
 	for i := range n {
 		if err := b.Append(ts+int64(i), []byte{fill}, bytes.Repeat([]byte{fill}, valueBytes)); err != nil {
 			t.Fatal(err)

@@ -161,14 +161,19 @@ func keptSegments(l *Log) (n int) {
 	return n
 }
 
-// lendAll appends n batches for each log, which lie in turn in common entries.
+// lendAll appends n batches for each log, which lie in turn in common entries. Every other
+// one is of a transaction.
 func lendAll(t fataler, s *Store, log *entryLog, n int, models map[*Log]*modelLog, logs ...*Log) {
 	t.Helper()
 	for i := range n {
 		var entry []byte
 		var at []int
 		for _, l := range logs {
-			b := batch.Batch(testBatch(t, 2, 300, int64(i), byte(l.id)))
+			var opts batch.Options
+			if i%2 == 1 {
+				opts = batch.Options{Transactional: true, Producer: &batch.Producer{ID: 7}}
+			}
+			b := batch.Batch(testBatchOf(t, opts, 2, 300, int64(i), byte(l.id)))
 			b.SetBaseOffset(models[l].end)
 			b.SetLeaderEpoch(1)
 			at = append(at, len(entry))

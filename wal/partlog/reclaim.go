@@ -36,7 +36,7 @@ func (p *cleanPass) reclaim() error {
 		if !wasteful {
 			continue
 		}
-		p.end = seg.base // no record goes
+		p.end = seg.base // nothing is clean by that
 		if err := p.clean(files.segs[i : i+1]); err != nil {
 			return err
 		}

@@ -88,11 +88,34 @@ func (d *Dir) loadIdentity() error {
 		}
 	}
 	d.LastBoot = d.id.Boots
-	if _, err := d.FS.Stat(path + ".tmp"); err == nil {
+	lock, err := d.FS.Stat(d.Join(lockFile))
+	unnoted := err == nil && lock.Size > 0
+	if _, err := d.FS.Stat(path + ".tmp"); err == nil || unnoted {
 		d.LastBoot = math.MaxUint64 // for lack of room a later one may not have been noted
 	}
 	d.id.Boots = max(d.id.Boots+1, uint64(max(0, d.Now.UnixMilli())))
-	return d.Save(IdentityFile, &d.id)
+	if err = d.Save(IdentityFile, &d.id); err == nil && unnoted || vfs.IsFull(err) {
+		d.markUnnoted(err != nil)
+	}
+	return err
+}
+
+// markUnnoted tells the next start whether this one is missing in node.json. The other nodes
+// will know of it, and the node would take its directory for an older copy. The mark is a length of the
+// lock file, which takes neither a block nor a name.
+func (d *Dir) markUnnoted(unnoted bool) {
+	size := int64(0)
+	if unnoted {
+		size = 1
+	}
+	f, err := d.FS.OpenReadWrite(d.Join(lockFile))
+	if err == nil {
+		err = errors.Join(f.Truncate(size), f.Sync(), f.Close())
+	}
+	// The lock file may be new, and where it cannot grow node.json.tmp may be all that tells.
+	if err = errors.Join(err, d.FS.SyncDir(d.Path)); err != nil {
+		d.Logger.Warn().Err(err).Msg("this start could not be noted: the next one may take the data directory for an older copy")
+	}
 }
 
 func decodeIdentity(path string, raw []byte) (id Identity, err error) {

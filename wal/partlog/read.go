@@ -186,15 +186,16 @@ func (v *View) readTail(dst *Read, r *readRange) int64 {
 // readFiles adds batches from the segment or spill extent that holds
 // r.offset.
 func (v *View) readFiles(dst *Read, r *readRange) (int64, error) {
-	if f := v.files; f != nil && len(f.spill) > 0 && r.offset >= f.spill[0].base {
-		return v.readSpill(dst, r, f.spill)
-	}
+	// Only the directory tells if segments have taken the place of a spill chain that was found at open.
 	f, err := v.log.loadedFiles(v)
 	if err != nil {
-		return 0, err
+		f = v.files // which is better than nothing
 	}
-	if len(f.spill) > 0 && r.offset >= f.spill[0].base {
+	if f != nil && len(f.spill) > 0 && r.offset >= f.spill[0].base {
 		return v.readSpill(dst, r, f.spill)
+	}
+	if err != nil {
+		return 0, err
 	}
 	i := searchSegments(f.segs, r.offset)
 	if i < 0 || r.offset >= f.segs[i].end {

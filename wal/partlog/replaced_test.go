@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
@@ -175,4 +177,55 @@ func TestVoidsGoWithTheirSpillFiles(t *testing.T) {
 	if voids() != 0 {
 		t.Errorf("%d voids are left", voids())
 	}
+}
+
+// Goal: what is spilled after a snapshot counts, whatever number its file gets. Method: the newest
+// spill files are gone at a restart, and the void that names one of them is still there.
+func TestVoidsDoNotCoverLaterSpillFiles(t *testing.T) {
+	opts := testOptions(vfs.NewMem(1))
+	s := mustOpen(t, opts)
+	old, other := &modelLog{}, &modelLog{}
+	mustAppend(t, mustCreate(t, s, 1, 0), old, testBatch(t, 1, 40, 1000, 'o'), 0)
+	mustAppend(t, mustCreate(t, s, 2, 0), other, testBatch(t, 1, 500, 1000, 'x'), 0)
+	mustFlush(t, s)
+	mustAppend(t, s.Log(1), old, testBatch(t, 1, 40, 1000, 'o'), 0)
+	mustFlush(t, s)
+	l, err := s.Replace(1, 0)
+	require.NoError(t, err)
+	now := &modelLog{}
+	mustAppend(t, l, now, testBatch(t, 2, 900, 1000, 'n'), 0) // to a segment
+	mustFlush(t, s)
+	s.Close()
+
+	s = mustOpen(t, opts, now.durable(1), other.durable(2))
+	mustAppend(t, s.Log(1), now, testBatch(t, 1, 40, 1000, 'n'), 0)
+	mustFlush(t, s)
+	s.Close()
+
+	s = mustOpen(t, opts, now.durable(1), other.durable(2))
+	checkLog(t, s.Log(1), now, 1000)
+}
+
+// Goal: the very first read after a restart gets what was mended, not the damaged batch that is still
+// in a spill file which another partition needs.
+func TestMendedDamageDoesNotComeBack(t *testing.T) {
+	disk := vfs.NewMem(1)
+	s := mustOpen(t, testOptions(disk))
+	m, other := &modelLog{}, &modelLog{}
+	l := mustCreate(t, s, 1, 0)
+	mustAppend(t, l, m, testBatch(t, 2, 40, 1000, 'o'), 0)
+	mustAppend(t, mustCreate(t, s, 2, 0), other, testBatch(t, 1, 500, 1000, 'x'), 0)
+	mustFlush(t, s)
+	x := l.View().files.spill[0]
+	flipBit(t, disk, s.path(s.spillKey(x.file.seq)), x.pos+80, 1)
+	peer := func(_ context.Context, _, to int64) ([]byte, int64, error) { return m.batches[0], to, nil }
+	_, err := l.Mend(t.Context(), []Range{{0, m.end}}, peer, nil)
+	require.NoError(t, err)
+	s.Close()
+
+	l = mustOpen(t, testOptions(disk), m.durable(1), other.durable(2)).Log(1)
+	var r Read
+	defer r.Release()
+	require.NoError(t, l.View().Read(&r, 0, 1<<20, true, m.end))
+	require.Nil(t, l.Damage())
 }

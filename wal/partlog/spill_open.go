@@ -209,6 +209,7 @@ func (s *Store) openVoids(names []string) map[uint64]int64 {
 		if partition, seq, ok := parseVoid(name); ok {
 			voids[partition] = max(voids[partition], seq)
 			s.voids = append(s.voids, void{partition: partition, seq: seq, written: true})
+			s.spillSeq = max(s.spillSeq, seq) // that file may be gone, and a new one must not get its number
 		}
 	}
 	return voids

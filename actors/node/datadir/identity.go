@@ -47,7 +47,7 @@ type Identity struct {
 	// of leaders.
 	Released bool `json:"released,omitempty"`
 	// Boots is the boot epoch: it grows with every start, also if the disk was
-	// lost meanwhile, because it is not below the time of day in milliseconds.
+	// lost meanwhile, because it is not below the time of day in milliseconds when it is noted here.
 	Boots uint64 `json:"boots"`
 }
 
@@ -87,35 +87,39 @@ func (d *Dir) loadIdentity() error {
 			return err
 		}
 	}
-	d.LastBoot = d.id.Boots
-	lock, err := d.FS.Stat(d.Join(lockFile))
-	unnoted := err == nil && lock.Size > 0
-	if _, err := d.FS.Stat(path + ".tmp"); err == nil || unnoted {
-		d.LastBoot = math.MaxUint64 // for lack of room a later one may not have been noted
-	}
-	d.id.Boots = max(d.id.Boots+1, uint64(max(0, d.Now.UnixMilli())))
-	if err = d.Save(IdentityFile, &d.id); err == nil && unnoted || vfs.IsFull(err) {
-		d.markUnnoted(err != nil)
-	}
-	return err
+	return d.countStart()
 }
 
-// markUnnoted tells the next start whether this one is missing in node.json. The other nodes
-// will know of it, and the node would take its directory for an older copy. The mark is a length of the
-// lock file, which takes neither a block nor a name.
-func (d *Dir) markUnnoted(unnoted bool) {
-	size := int64(0)
-	if unnoted {
-		size = 1
+// countStart gives this start its boot epoch. The other nodes will know of it, so the next start has to,
+// or it would take the directory for an older copy. Starts for which node.json has no room are counted
+// by the length of the lock file, which takes neither a block nor a name.
+func (d *Dir) countStart() error {
+	lock, err := d.FS.OpenReadWrite(d.Join(lockFile))
+	if err != nil {
+		return err
 	}
-	f, err := d.FS.OpenReadWrite(d.Join(lockFile))
-	if err == nil {
-		err = errors.Join(f.Truncate(size), f.Sync(), f.Close())
+	defer lock.Close()
+	unnoted, err := lock.Size()
+	if err != nil {
+		return err
 	}
-	// The lock file may be new, and where it cannot grow node.json.tmp may be all that tells.
-	if err = errors.Join(err, d.FS.SyncDir(d.Path)); err != nil {
-		d.Logger.Warn().Err(err).Msg("this start could not be noted: the next one may take the data directory for an older copy")
+	count := func(starts int64) error { return errors.Join(lock.Truncate(starts), lock.Sync()) }
+	last := d.id.Boots + uint64(unnoted)
+	d.LastBoot, d.id.Boots = last, max(last+1, uint64(max(0, d.Now.UnixMilli())))
+	uncounted := false // starts may have been, where the lock file could not grow: they went by the clock
+	if _, err := d.FS.Stat(d.Join(IdentityFile + ".tmp")); err == nil {
+		d.LastBoot, uncounted = math.MaxUint64, unnoted == 0
 	}
+	switch err = d.Save(IdentityFile, &d.id); {
+	case err == nil && unnoted > 0:
+		return count(0)
+	case vfs.IsFull(err):
+		if !uncounted && count(unnoted+1) == nil {
+			d.id.Boots = last + 1
+		}
+		return errors.Join(err, d.FS.SyncDir(d.Path))
+	}
+	return err
 }
 
 func decodeIdentity(path string, raw []byte) (id Identity, err error) {

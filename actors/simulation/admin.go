@@ -18,7 +18,9 @@ const (
 	topicPlain      = "plain"
 	topicTrimmed    = "trimmed"
 	topicTable      = "table" // compacted
+	topicIdle       = "idle"  // its few records stay in spill files
 	topicPartitions = 2
+	idlePartitions  = 6
 	// retainedBytes is what retention leaves of a partition of the second one.
 	retainedBytes = 3000
 )
@@ -97,6 +99,9 @@ func (a *admin) prepare(then func()) {
 	}
 	if a.c.w.weather.compact {
 		topics = append(topics, topicSpec{topicTable, 1, []metafsm.Override{compacted[0], {Key: "delete.retention.ms", Value: "100"}, compacted[1]}})
+	}
+	if a.c.w.weather.rot {
+		topics = append(topics, topicSpec{topicIdle, idlePartitions, nil})
 	}
 	if a.c.w.weather.transactions {
 		var input []metafsm.Override

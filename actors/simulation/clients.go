@@ -230,6 +230,11 @@ func (c *clients) start() {
 		c.streams = append(c.streams, s)
 		c.w.sim.Go(s.name, s.turn)
 	}
+	for i := int32(0); c.w.weather.rot && i < idlePartitions; i++ {
+		s := &stream{c: c, name: fmt.Sprintf("producer/%s/%d", topicIdle, i), topic: topicIdle, index: i, id: id + 1 + int64(i)}
+		c.streams = append(c.streams, s)
+		c.w.sim.Go(s.name, s.turn)
+	}
 	for i := range 2 {
 		k := &committer{c: c, name: fmt.Sprintf("group/%d", i), group: fmt.Sprintf("g%d", i), topic: topicPlain}
 		c.committers = append(c.committers, k)

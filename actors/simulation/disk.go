@@ -4,6 +4,7 @@ import (
 	"syscall"
 	"time"
 
+	"chronik/actors/node/datadir"
 	"chronik/wal/vfs"
 )
 
@@ -17,8 +18,44 @@ const (
 
 // writers are the jobs that write files.
 var writers = map[string]writes{
-	"checkpoint": mayBeRefused, "cleaner": mayBeRefused, "promises": mayBeRefused, "clock": mayBeRefused,
+	"checkpoint": mayBeRefused, "cleaner": mayBeRefused, "promises": mayBeRefused, "clock": mayBeRefused, "repair": mayBeRefused,
 	"start": mustBeTaken, "stop": mustBeTaken, "succeed": mustBeTaken, "recall": mustBeTaken, "forgot": mustBeTaken, "replicas": mustBeTaken,
+}
+
+// mount is a disk as a process has it.
+type mount struct {
+	fs *vfs.Fault
+	// Its faults that last; nil for none.
+	unread  *vfs.Injected // see [damage]
+	cramped *vfs.Injected // no room for a new node.json until Raft starts
+	sticky  *vfs.Injected // directories of replicas cannot be removed until faults end
+
+	troubled bool     // see audit.go
+	audited  []uint64 // shards, since then
+}
+
+func (n *node) mountDisk() {
+	w := n.w
+	n.fs = vfs.NewFault(n.mem.Boot())
+	n.refuseReads()
+	// A node that has to note who it is cannot do without room, and says so.
+	if n.served && n != w.operator.mending && (n.full || w.weather.full && !w.calm && w.rng.IntN(4) == 0) {
+		err := []error{syscall.ENOSPC, syscall.EDQUOT}[w.rng.IntN(2)]
+		w.happens("start without room", n, err.Error())
+		n.cramped = n.fs.Inject(vfs.Rule{Ops: []vfs.Op{vfs.OpCreate, vfs.OpWrite}[w.rng.IntN(2)], Path: datadir.IdentityFile + "*", Err: err})
+		n.mayLosePower(600 * time.Millisecond)
+	}
+	if w.weather.sticky && !w.calm {
+		n.sticky = n.fs.Inject(vfs.Rule{Ops: vfs.OpRemove, Path: "r[0-9]*", Err: syscall.ENOTEMPTY, Sleep: func() { w.counts["removal refused"]++ }})
+	}
+}
+
+// healDisk ends the faults of a disk, but for damage.
+func (n *node) healDisk() {
+	n.slow = 0
+	if n.setFull(false); n.up && n.sticky != nil {
+		n.sticky.Remove()
+	}
 }
 
 func (n *node) diskDelay() time.Duration {
@@ -26,13 +63,16 @@ func (n *node) diskDelay() time.Duration {
 }
 
 // disturbed draws if the next step of a job that writes files meets a fault.
-func (w *world) disturbed() bool { return !w.calm && w.weather.writes && w.rng.IntN(8) == 0 }
+// None meets a node that has said why it ends: it says nothing more, and the job would wait for its end.
+func (n *node) disturbed() bool {
+	return !n.ending && !n.w.calm && n.w.weather.writes && n.w.rng.IntN(8) == 0
+}
 
 // writing runs a step of a job that writes files. Now and then its disk refuses some of that or takes a part
 // of it, or the power goes between two of its operations.
 func (n *node) writing(job func()) {
 	w := n.w
-	if !w.disturbed() {
+	if !n.disturbed() {
 		job()
 		return
 	}
@@ -52,10 +92,21 @@ func (n *node) writing(job func()) {
 // powerMayFail runs a step of a job that writes files. Now and then the power goes between two of
 // its operations.
 func (n *node) powerMayFail(job func()) {
-	if n.w.weather.crash && n.w.disturbed() {
+	if n.w.weather.crash && n.disturbed() {
 		n.losingPower(func() { n.w.guarded(n, job) })
 	} else {
 		n.w.guarded(n, job)
+	}
+}
+
+// mayLosePower now and then has the power go within a time, while something has just been done.
+func (n *node) mayLosePower(within time.Duration) {
+	if w := n.w; w.weather.crash && !w.calm && w.rng.IntN(3) == 0 {
+		n.after(w.delay(within), "power", func() {
+			if !w.calm { // the faults may have ended meanwhile
+				w.powerCut(n)
+			}
+		})
 	}
 }
 
@@ -74,6 +125,7 @@ func (n *node) meeting(what string, rule vfs.Rule, job func()) {
 	job()
 	if fault.Remove(); fault.Fired() > 0 {
 		n.w.happens(what, n, "")
+		n.shaken()
 	}
 }
 

@@ -5,15 +5,16 @@
 // real storage, on a disk in memory that forgets what was not synced. Its ports lead to models:
 // clock and dispatcher are those of runtime.Sim, jobs and waits are tasks (task.go), gossip and
 // links tell late and lose messages (peers.go), and Raft with its log has the manners of the engine
-// (raft.go, log.go). In place of connections, clients do what a request's handler would.
+// (raft.go, log.go, kept.go). In place of connections, clients do what a request's handler would.
 //
 // New nodes form a cluster, in half of the runs under faults. Then clients produce, fetch,
 // trim, commit group offsets, change topics, write transactions and copy what is committed
 // while nodes stop, lose power, also between two writes of a job, are cut off, get other addresses,
 // wrong clocks, slow, full and refusing disks and new leaders (faults.go), and while the runtime
 // delays messages and kills actors. An operator adds, drains and removes nodes and moves partitions
-// meanwhile (operator.go), and has nodes come back with a new disk, an old copy or damaged files
-// (memory.go). Some runs wait for a rare state to strike in it (meetings.go).
+// meanwhile (operator.go), and has nodes come back with a new disk or an old copy (memory.go), or with
+// damaged files, which must cost only what they held (rot.go). After trouble with a disk a start is tried
+// on a copy of it (audit.go). Some runs wait for a rare state to strike in it (meetings.go).
 //
 // Then all faults end and the cluster has to become whole within a time. In some runs one fault
 // lasts, which the doctor has to name (findings.go). Everything that clients were told is compared

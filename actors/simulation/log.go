@@ -22,8 +22,9 @@ import (
 type drive struct {
 	mem      *vfs.Mem
 	journal  *journal
-	restored bool // from an old copy
-	rotten   bool // some of its records, which have yet to be mended
+	restored bool    // from an old copy
+	rotten   *damage // nil for none
+	served   bool    // a start of this node has come to its end
 }
 
 // journal is the model of a write-ahead log.
@@ -92,7 +93,7 @@ func (s storage) OpenLog() (core.Log, error) {
 	mark, err := s.ReadMark(n.fs, "")
 	if err == nil && mark == (wal.Mark{}) {
 		n.journal = &journal{mark: wal.Mark{Store: n.w.rng.Uint64() | 1}, replicas: make(map[raft.Stored]*stored)}
-		err = createDurably(n.fs, logFile)
+		err = createDurably(n.fs, logFile, nil)
 	}
 	if err != nil {
 		return nil, err
@@ -101,7 +102,7 @@ func (s storage) OpenLog() (core.Log, error) {
 	return nodeLog{n}, nil
 }
 
-func createDurably(fsys vfs.FS, name string) error {
+func createDurably(fsys vfs.FS, name string, content []byte) error {
 	if err := vfs.MkdirAllDurable(fsys, path.Dir(name)); err != nil {
 		return err
 	}
@@ -109,13 +110,22 @@ func createDurably(fsys vfs.FS, name string) error {
 	if err != nil {
 		return err
 	}
-	f.Close()
+	defer f.Close()
+	if _, err := f.WriteAt(content, 0); err != nil {
+		return err
+	}
+	if err := f.Sync(); err != nil {
+		return err
+	}
 	return fsys.SyncDir(path.Dir(name))
 }
 
 // OpenRaft implements lifecycle.Storage.
 func (s storage) OpenRaft(promises []raft.Promise) (core.Raft, error) {
 	n := s.n
+	if n.cramped != nil {
+		n.cramped.Remove()
+	}
 	return n.openRaft(owner{n.Name, n.Life.Knows, n.LeaderChanged, n.ReplicaRemoved, n.Life.ReplicaForgot}, promises), nil
 }
 
@@ -125,6 +135,7 @@ type nodeLog struct{ n *node }
 // SetCheckpoint implements replica.Log.
 func (l nodeLog) SetCheckpoint(shardID, replicaID, index uint64) {
 	l.n.stored(shardID, replicaID).checkpoint = index
+	l.n.checkpointed(shardID)
 }
 
 // Snapshot implements replica.Log.

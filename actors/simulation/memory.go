@@ -23,40 +23,44 @@ func (o *operator) mend(n *node) {
 	}
 	o.mending = n
 	w.meets("loss of memory", n)
-	switch w.rng.IntN(6) {
-	case 0:
+	switch dice := w.rng.IntN(6); {
+	case dice > 3 || w.weather.rot:
+		n.crash()
+		n.rot()
+	case dice == 0:
 		w.happens("new disk", n, "")
 		n.crash()
 		n.drive = drive{mem: vfs.NewMem(w.rng.Uint64())}
 		n.expect = min(n.expect, len(w.nodes)*w.rng.IntN(2)) // it is started as it was, or as one that joins
-	case 1:
+	case dice == 1:
 		w.happens("log lost", n, "")
 		n.crash()
 		n.lose(logFile)
-	case 2:
+	case dice == 2:
 		p := n.running()[w.rng.IntN(len(n.shards))]
 		w.happens("checkpoints lost", n, fmt.Sprint("of shard ", p.g.id))
 		n.crash()
 		n.lose(path.Join(replica.Dir(path.Join(dataDir, "replicas"), p.g.id, p.id), "checkpoint"))
-	case 3:
-		o.restore(n)
 	default:
-		n.crash()
-		n.rot()
+		o.restore(n)
 	}
 	w.sleep(w.delay(time.Second))
 	n.boot()
 	w.waiting = n.name + " has yet to be a whole member again"
+	if n.rotten != nil && w.rng.IntN(4) > 0 {
+		n.goWithoutHelp()
+	}
 	whole := func() bool {
 		return n.serves() && n.Dir.Identity().Former == nil && len(n.Keeper.Offline()) == 0 && w.redundant()
 	}
 	for life := -1; life != n.life || !whole(); {
 		w.await(context.Background(), time.Hour, whole)
-		if life = n.life; n.rotten {
+		if life = n.life; n.rotten != nil {
 			w.sleep(1200 * time.Millisecond) // in which all of its files are read
 		}
 	}
-	o.mending, n.rotten, n.restored = nil, false, false
+	o.mending, n.restored = nil, false
+	n.mended()
 }
 
 // restore puts a node back to a copy of its disk that is a moment old, or from before its last start.
@@ -93,56 +97,6 @@ func (g *group) holdsWithout(n *node) bool {
 	return lead.disk.termAt(lead.commit) == lead.disk.term && !slices.ContainsFunc(g.replicas, func(p *peer) bool {
 		return p.n != n && lead.members.votes(p.id) && (p.disk.term != lead.disk.term || min(p.verified, p.disk.synced) < lead.commit)
 	})
-}
-
-// rot has a bit flip in a file with records, or the file be gone. The node does not run.
-func (n *node) rot() {
-	w := n.w
-	files := n.filesBelow(path.Join(dataDir, "replicas"))
-	files = slices.DeleteFunc(files, func(f string) bool { return path.Ext(f) != ".log" && path.Ext(f) != ".spill" })
-	if len(files) == 0 {
-		return
-	}
-	name := files[w.rng.IntN(len(files))]
-	n.rotten = true
-	if w.rng.IntN(3) == 0 {
-		w.happens("file lost", n, name)
-		n.lose(name)
-		return
-	}
-	f, err := n.mem.OpenReadWrite(name)
-	if err != nil {
-		panic(err)
-	}
-	defer f.Close()
-	if size, _ := f.Size(); size > 0 {
-		at, b := w.rng.Int64N(size), make([]byte, 1)
-		w.happens("bit flipped", n, fmt.Sprint(name, " at ", at))
-		_, unread := f.ReadAt(b, at)
-		b[0] ^= 1 << w.rng.IntN(8)
-		_, unwritten := f.WriteAt(b, at)
-		if err := errors.Join(unread, unwritten, f.Sync()); err != nil {
-			panic(err)
-		}
-	}
-}
-
-func (n *node) filesBelow(name string) (files []string) {
-	names, err := n.mem.List(name)
-	if err != nil {
-		return []string{name} // it is no directory
-	}
-	for _, each := range names {
-		files = append(files, n.filesBelow(path.Join(name, each))...)
-	}
-	return files
-}
-
-// unreadable takes that a client cannot read records, for which only rot is a reason.
-func (n *node) unreadable(p place, offset int64, err error) {
-	if !n.rotten {
-		n.w.failf("%s: %v cannot be read at %d: %v", n.name, p, offset, err)
-	}
 }
 
 // lose removes something from the disk of a node that does not run.

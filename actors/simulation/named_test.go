@@ -19,9 +19,11 @@ const searchedSeeds = 2000
 // The weathers in which bugs show.
 func anyWeather(weather) bool            { return true }
 func forgetful(x weather) bool           { return x.memory }
+func rotting(x weather) bool             { return x.rot }
 func operated(x weather) bool            { return x.operate }
 func crashing(x weather) bool            { return x.crash }
 func refusing(x weather) bool            { return x.writes && x.crash }
+func cramped(x weather) bool             { return x.full && x.crash }
 func transacting(x weather) bool         { return x.transactions }
 func besieged(by int) func(weather) bool { return func(x weather) bool { return x.siege == by } }
 
@@ -39,7 +41,7 @@ func TestNamedSeeds(t *testing.T) {
 		{"restored-backup", 140, forgetful},
 		{"new-disk", 17, forgetful},
 		{"missing-checkpoint", 60, forgetful},
-		{"rot", 240, forgetful},
+		{"rot", 240, rotting},
 		{"drained-then-killed", 37, operated},
 		{"dead-node", 10, besieged(deadNode)},
 		{"clock-ahead", 20, besieged(wrongClock)},
@@ -49,6 +51,21 @@ func TestNamedSeeds(t *testing.T) {
 		{"cut-link", 9, besieged(cutLink)},
 		{"full-disk", 19, besieged(fullDisks)},
 		{"refused-checkpoint", 1, refusing},
+		{"refused-segment", 1, func(x weather) bool { return x.writes && x.keep }},
+		{"short-spill", 1, func(x weather) bool { return x.writes }},
+		{"spill-file-lost", 1, rotting},
+		{"spill-directory", 1, rotting},
+		{"spilled-batch", 1, rotting},
+		{"mending-cut-short", 1, rotting},
+		{"replaced-log", 1, rotting},
+		{"unreadable-file", 1, rotting},
+		{"start-without-room", 1, cramped},
+		{"quota", 1, cramped},
+		{"start-unnoted", 1, cramped},
+		{"transaction-reclaimed", 1, func(x weather) bool { return x.transactions && x.keep }},
+		{"void-outlived", 785, rotting},
+		{"mended-comes-back", 60, rotting},
+		{"garbage-stays", 1, func(x weather) bool { return x.sticky && x.operate }},
 		{"window-kept", 1, anyWeather},
 		{"tail-kept", 1, anyWeather},
 		{"checkpoint-unsynced", 2, crashing},

@@ -45,12 +45,12 @@ type node struct {
 // process is what a crash ends.
 type process struct {
 	*whole.Node
-	fs        *vfs.Fault
 	cut       bool // its disk has lost its power in the middle of a job
 	listening bool // for clients
 	stopping  bool // in order
 	ending    bool // by itself
 
+	mount
 	neighbours
 	engine
 	borrowed
@@ -83,7 +83,8 @@ func (n *node) boot() {
 	}
 	n.up = true
 	n.life++
-	n.process = &process{fs: vfs.NewFault(n.mem.Boot()), borrowed: newBorrowed(n.w.weather.tight)}
+	n.process = &process{borrowed: newBorrowed(n.w.weather.tight)}
+	n.mountDisk()
 	n.Node = whole.New(n.ports(), n.settings())
 	n.Options.OnDamage = n.damaged
 	n.w.begin(n, "start", 0, func() {
@@ -102,7 +103,7 @@ func (n *node) start() error {
 	if err := n.Start(context.Background()); err != nil {
 		return err
 	}
-	n.listening = true
+	n.listening, n.served = true, true
 	n.Serve()
 	return nil
 }
@@ -111,7 +112,7 @@ func (n *node) start() error {
 // snapshot is installed: logs that began anew do not fit the checkpoint until it is installed again.
 func (n *node) damaged(partition uint64, damage *partlog.CorruptionError) {
 	for id, s := range n.journal.replicas {
-		if n.rotten || s.image != nil && strings.HasPrefix(damage.Path, replica.Dir(n.Dir.Replicas(), id.ShardID, id.ReplicaID)+"/") {
+		if n.rotten != nil || s.image != nil && strings.HasPrefix(damage.Path, replica.Dir(n.Dir.Replicas(), id.ShardID, id.ReplicaID)+"/") {
 			n.Keeper.Damaged(partition, damage)
 			return
 		}
@@ -139,7 +140,7 @@ func (n *node) ended(err error) {
 	default:
 		w.happens("node starts again", n, why)
 	}
-	n.ending = true
+	n.ending, n.served = true, false
 	n.after(w.delay(20*time.Millisecond), "exit", func() {
 		n.exit()
 		n.boot()

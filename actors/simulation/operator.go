@@ -28,10 +28,17 @@ const operatorNodesMax = 7
 func (o *operator) begin(w *world) {
 	o.w, o.busy = w, true
 	w.begin(nil, "operator", w.delay(500*time.Millisecond), func() {
+		if w.weather.rot {
+			w.sleep(w.opts.Chaos / 4) // until there are files
+		}
 		o.prepare(w.weather.ambush)
 		for !w.calm {
 			o.act()
 			w.sleep(w.delay(500 * time.Millisecond))
+		}
+		for i := 0; w.weather.rot && i < 3; i++ {
+			w.await(context.Background(), time.Second, w.redundant)
+			o.mend(w.victim())
 		}
 		if w.weather.operate {
 			o.carryOut(health.Change{Action: health.ActionRebalance}, nil)
@@ -75,7 +82,7 @@ func (o *operator) act() {
 	w := o.w
 	all, n := w.members(), w.victim()
 	switch dice := w.rng.IntN(7); {
-	case w.weather.memory && (dice == 6 || !w.weather.operate):
+	case w.weather.memory && (dice == 6 || !w.weather.operate || w.weather.rot):
 		o.mend(n)
 	case dice == 0 && len(w.nodes) < operatorNodesMax:
 		o.add()

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -59,7 +60,7 @@ func (s *stream) turn() {
 		return
 	}
 	if len(s.queue) == 0 {
-		if s.c.w.stopped {
+		if s.c.w.stopped || s.topic == topicIdle && s.known {
 			if s.rounds == 0 {
 				s.idle = true
 				return
@@ -160,7 +161,7 @@ func (s *stream) round() {
 	for _, it := range s.queue {
 		switch {
 		case it.fate == acknowledged:
-		case it.answer == kerr.UnknownTopicOrPartition && s.topic != topicPlain && s.topic != topicTrimmed && s.topic != topicTable:
+		case it.answer == kerr.UnknownTopicOrPartition && !slices.Contains([]string{topicPlain, topicTrimmed, topicTable, topicIdle}, s.topic):
 			s.ended = true
 		case s.id >= 0:
 			if it.answer == kerr.OutOfOrderSequenceNumber && len(left) == 0 && !s.loose {

@@ -204,6 +204,7 @@ func (p *peer) install() {
 			return
 		}
 		p.g.w.counts["snapshot installed"]++
+		p.n.shaken()
 		var err error
 		if p.n.powerMayFail(func() { err = p.sm.RecoverFromSnapshot(bytes.NewReader(p.disk.image), nil) }); p.gone {
 			return
@@ -220,12 +221,6 @@ func (p *peer) install() {
 		p.disk.image = nil // what was recovered is durable in itself
 		p.staging = false
 		p.apply()
-		if p.g.w.weather.crash && !p.g.w.calm && p.g.w.rng.IntN(3) == 0 {
-			p.n.after(p.g.w.delay(100*time.Millisecond), "power", func() {
-				if !p.g.w.calm { // the faults may have ended meanwhile
-					p.g.w.powerCut(p.n)
-				}
-			})
-		}
+		p.n.mayLosePower(100 * time.Millisecond)
 	})
 }

@@ -37,7 +37,7 @@ func playModel(seed uint64) (said []string) {
 
 func (m models) boot(id uint64, forgotten func(uint64)) (core.Raft, replica.Log) {
 	n := m.w.nodes[id-1]
-	n.up, n.process = true, &process{fs: vfs.NewFault(n.mem.Boot())}
+	n.up, n.process = true, &process{mount: mount{fs: vfs.NewFault(n.mem.Boot())}}
 	log, err := storage{n}.OpenLog()
 	if err != nil {
 		panic(err)

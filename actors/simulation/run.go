@@ -79,7 +79,8 @@ func Run(seed uint64, opts Options) (Report, error) {
 	w.counts["message delayed"], w.counts["actor killed"] = in.Delayed, in.Killed
 	for _, what := range []string{
 		"power cut", "power cut of all", "node drained", "node removed", "isolation", "transfer", "slow disk", "message lost", "proposal dropped", "report lost",
-		"stop", "new disk", "log lost", "checkpoints lost", "old copy", "bit flipped", "file lost", "other address", "disk nearly full", "clock set", "not ready", "disk full", "write refused", "message delayed", "actor killed",
+		"stop", "new disk", "log lost", "checkpoints lost", "old copy", "bit flipped", "file lost", "file unreadable", "start without room", "removal refused",
+		"other address", "disk nearly full", "clock set", "not ready", "disk full", "write refused", "message delayed", "actor killed",
 	} {
 		r.Faults += w.counts[what]
 	}
@@ -193,8 +194,8 @@ func (w *world) heal() {
 	w.sim.Quiesce()
 	clear(w.cuts)
 	for _, n := range w.nodes {
-		n.slow, n.clock.Off = 0, 0
-		n.setFull(false)
+		n.clock.Off = 0
+		n.healDisk()
 		if n != w.operator.mending {
 			n.boot()
 		}

@@ -33,16 +33,17 @@ func (n *node) settings() whole.Settings {
 	if !w.weather.transactions {
 		self.MaxLevel = 1 // of the first release
 	}
-	scrub := time.Duration(-1)
-	if n.rotten {
+	scrub, segments := time.Duration(-1), w.weather.segments
+	if n.rotten != nil {
 		scrub = time.Second
+		segments /= 1 + w.rng.Int64N(2) // those that are mended need not end where the old ones did
 	}
 	atOnce := func(ctx context.Context, _ int) error { return ctx.Err() }
 	return whole.Settings{
 		Self:      self,
 		Dir:       datadir.Options{FS: n.fs, Path: dataDir, ReserveBytes: 32 << 10},
-		Life:      lifecycle.Options{Expect: n.expect, Seeded: len(w.nodes) > 1, FormTimeout: time.Hour, ShutdownTimeout: 8 * time.Second, Storage: storage{n}},
-		Integrity: integrity.Options{ScrubInterval: scrub, DigestInterval: 3 * time.Second, ScrubPace: atOnce, FillPace: atOnce},
+		Life:      lifecycle.Options{Expect: n.expect, Seeded: len(w.nodes) > 1, FormTimeout: time.Hour, ShutdownTimeout: 8 * time.Second, GarbagePause: time.Second, Storage: storage{n}},
+		Integrity: integrity.Options{ScrubInterval: scrub, DigestInterval: 3 * time.Second, ScrubPace: atOnce, FillPace: atOnce, RecordsBytes: 400},
 		Facts:     func(*doctor.Facts) {},
 		Actors: core.Options{
 			Placement:    params,
@@ -56,10 +57,14 @@ func (n *node) settings() whole.Settings {
 
 			OffsetsPartitions: offsetsPartitions, TransactionsPartitions: txnPartitions, ProducerBytes: 1 << 20,
 			Meta: replica.MetaOptions{CheckpointEntries: 20},
-			Data: func(uint64, uint64) replica.DataOptions {
-				return replica.DataOptions{CheckpointBytes: 8 << 10, Partlog: partlog.Options{
-					Budget: n.tails, Files: n.files, SegmentBytes: w.weather.segments, SpillBytes: 256, SyncBytes: 4 << 10, ChunkBytes: 4 << 10,
+			Data: func(shard, id uint64) replica.DataOptions {
+				o := replica.DataOptions{CheckpointBytes: 8 << 10, Partlog: partlog.Options{
+					Budget: n.tails, Files: n.files, SegmentBytes: segments, SpillBytes: 256, SyncBytes: 4 << 10, ChunkBytes: 4 << 10,
 				}}
+				if w.weather.keep {
+					o.Partlog.Log, o.Partlog.KeepBytes, o.Partlog.KeepRunBytes = &entryFiles{n: n, shard: shard, id: id}, 1<<10, 64
+				}
+				return o
 			},
 		},
 	}

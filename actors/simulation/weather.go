@@ -15,7 +15,10 @@ type weather struct {
 	operate                         bool   // nodes come and go
 	transactions                    bool   // or the cluster is of a level without them
 	memory                          bool   // nodes lose what they must remember
+	rot                             bool   // of that, only records
 	tight                           bool   // memory: records go to files as they are applied
+	keep                            bool   // records stay in the files of the log
+	sticky                          bool   // what replicas leave cannot be removed
 	stops                           bool   // in order
 	full                            bool   // disks are, or nearly so
 	addresses                       bool   // change with a start
@@ -53,6 +56,11 @@ func weatherOf(seed uint64) weather {
 	}
 	if siege := draw.IntN(4 * siegeKinds); siege < siegeKinds {
 		x.siege = 1 + siege
+	}
+	x.keep, x.sticky = coin(), draw.IntN(4) == 0
+	x.rot = draw.IntN(6) == 0
+	if x.rot { // soon there are files of all kinds
+		x.memory, x.compact, x.segments, x.checkpoint = true, true, 512, x.checkpoint/4
 	}
 	return x
 }

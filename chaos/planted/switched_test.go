@@ -45,6 +45,26 @@ var simulated = []switched{
 	also("full-disk", "actors/shards/commit/queue.go", "op.large()"),
 	never("refused-checkpoint", "actors/shards/checkpointer/actor.go", "replica.Refused(err)"),
 
+	// And mends of faults that their disks have caused.
+	before("refused-segment", "wal/partlog/refused.go", "for key, l := range s.refused {", "return nil"),
+	{"short-spill", "wal/partlog/spill.go", "if w.refused {", "if w.refused && !ON {"},
+	before("spill-file-lost", "wal/partlog/spill_open.go", "if len(chain)+len(spare) == 0 {", "spare = nil"),
+	before("spill-directory", "wal/partlog/spill_format.go", "if !ok && newer == nil && turnBack(b) {", "if !ok { return spillDirectoryRead{}, nil }"),
+	before("spilled-batch", "wal/partlog/spill.go", "out, whole = out[:n+v.salvage(x, b)], false", "return nil, false, nil"),
+	before("mending-cut-short", "wal/partlog/mend.go", "end = b.BaseOffset()\n\t\tm.end(end)",
+		"m.end(b.BaseOffset()); if err := m.install(); err != nil { return err }; return m.begin(b.BaseOffset())"),
+	never("mending-cut-short", "wal/partlog/mend.go", "old.end > end"),
+	skip("replaced-log", "wal/partlog/fill.go", "s.voidSpilled(id)"),
+	before("unreadable-file", "wal/partlog/salvage.go", "return &CorruptionError{Path: path,", "return nil"),
+	also("start-without-room", "actors/node/datadir/identity.go", "!vfs.IsFull(err)"),
+	never("quota", "wal/vfs/full.go", "errors.Is(err, syscall.EDQUOT)"),
+	{"start-unnoted", "actors/node/datadir/identity.go", "if !uncounted &&", "if !ON && !uncounted &&"},
+	skip("void-outlived", "wal/partlog/spill_open.go", "s.spillSeq = max(s.spillSeq, seq) // that file may be gone, and a new one must not get its number"),
+	before("mended-comes-back", "wal/partlog/read.go", "f, err := v.log.loadedFiles(v)",
+		"if chain := v.spillChain(); len(chain) > 0 && r.offset >= chain[0].base { return v.readSpill(dst, r, chain) }"),
+	{"transaction-reclaimed", "wal/partlog/clean_write.go", "if p.copies {", "if p.copies && !ON {"},
+	before("garbage-stays", "actors/node/lifecycle/join.go", "l.removeNowOrLater(l.removeStrays)", "if err := l.removeStrays(); err != nil { return err }"),
+
 	// What is not given back.
 	before("window-kept", "actors/shards/commit/queue.go", "q.inBytes -= f.bytes\n\tq.flights = append(", "q.inBytes += f.bytes"),
 	skip("tail-kept", "wal/partlog/tail.go", "s.opts.Budget.release(int64(len(c.buf)))"),

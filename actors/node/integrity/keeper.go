@@ -1,6 +1,7 @@
 package integrity
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -21,6 +22,8 @@ type Options struct {
 	ScrubInterval time.Duration
 	// DigestInterval is the time between two comparisons of states.
 	DigestInterval time.Duration
+	// RecordsBytes is how much of a partition another node is given at once. Default 1 MiB.
+	RecordsBytes int
 	// ScrubPace pauses after bytes were read to check them, FillPace after some came from other
 	// nodes.
 	ScrubPace, FillPace func(ctx context.Context, bytes int) error
@@ -35,6 +38,7 @@ type Keeper struct {
 
 // New returns a node's keeper, which answers those of others from now on.
 func New(n *core.Node, opts Options) *Keeper {
+	opts.RecordsBytes = cmp.Or(opts.RecordsBytes, recordsBytes)
 	k := &Keeper{Node: n, opts: opts}
 	core.Handle(n, methodRecords, core.Plain(k.records))
 	core.Handle(n, methodSums, core.Plain(k.sums))

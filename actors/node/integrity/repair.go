@@ -121,7 +121,7 @@ func (k *Keeper) records(req *recordsRequest) (*recordsResponse, error) {
 	}
 	var r partlog.Read
 	defer r.Release()
-	if err := v.Read(&r, req.From, recordsBytes, true, req.To); err != nil {
+	if err := v.Read(&r, req.From, k.opts.RecordsBytes, true, req.To); err != nil {
 		return nil, err
 	}
 	resp := &recordsResponse{Next: req.To, Batches: make([]byte, 0, r.Bytes)}

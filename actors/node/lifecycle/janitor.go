@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,9 +20,6 @@ const removeTimeout = time.Minute
 // caller.
 const removePause = 50 * time.Millisecond
 
-// garbagePause is the time between two attempts to remove what the disk would not let go.
-const garbagePause = time.Minute
-
 // Remove ends a replica that the cluster has taken out of its shard, and removes its data.
 func (l *Life) Remove(id raft.Stored) {
 	l.removeNowOrLater(func() error { return l.removeReplica(id.ShardID, id.ReplicaID) })
@@ -39,7 +37,7 @@ func (l *Life) removeNowOrLater(remove func() error) {
 	l.Logger.Warn().Err(err).Msg("what a removed replica has left cannot be removed now, trying again each minute")
 	l.Work.Go("janitor", func() {
 		for err != nil {
-			if l.Pause(l.Living, garbagePause) != nil {
+			if l.Pause(l.Living, cmp.Or(l.opts.GarbagePause, time.Minute)) != nil {
 				return
 			}
 			err = l.removeStrays()

@@ -33,7 +33,9 @@ type Options struct {
 	Seeded bool
 	// FormTimeout bounds how long a new node waits for them, ShutdownTimeout a stop.
 	FormTimeout, ShutdownTimeout time.Duration
-	Storage                      Storage
+	// GarbagePause is the time between two attempts to remove what the disk would not let go. Default 1 min.
+	GarbagePause time.Duration
+	Storage      Storage
 	// Host begins to host what the metadata say.
 	Host func() error
 }

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+
+	"chronik/protocol/batch"
 )
 
 // loadedFiles returns the partition's layout for a reader that has view v. A
@@ -211,7 +213,7 @@ func (l *Log) sortNames(names []string, target int64) (segs []segment, unknown [
 			}
 		}
 	}
-	segs = withoutReplaced(segs, target)
+	segs = l.withoutReplaced(segs, target)
 	end = target
 	for i := range segs {
 		end = max(end, segs[i].compacted.end)
@@ -255,7 +257,7 @@ func (l *Log) sortNames(names []string, target int64) (segs []segment, unknown [
 // ones get their names one after the other, and old ones go after the last of them. So
 // where an old one reaches over what has taken its place, the new ones are not all there,
 // and it is them that do not count.
-func withoutReplaced(segs []segment, target int64) []segment {
+func (l *Log) withoutReplaced(segs []segment, target int64) []segment {
 	slices.SortFunc(segs, func(a, b segment) int {
 		return cmp.Or(cmp.Compare(b.compacted.generation, a.compacted.generation), cmp.Compare(a.base, b.base))
 	})
@@ -264,7 +266,7 @@ func withoutReplaced(segs []segment, target int64) []segment {
 		if len(old) == 0 {
 			return kept
 		}
-		i := slices.IndexFunc(kept, func(seg segment) bool { return reachesOver(kept, old, &seg, target) })
+		i := slices.IndexFunc(kept, func(seg segment) bool { return l.reachesOver(kept, old, &seg, target) })
 		if i < 0 {
 			return kept
 		}
@@ -292,13 +294,27 @@ func newest(segs []segment) (kept, old []segment) {
 
 // reachesOver tells if an old segment has offsets that seg was to take over with others, which
 // are missing behind it.
-func reachesOver(kept, old []segment, seg *segment, target int64) bool {
+func (l *Log) reachesOver(kept, old []segment, seg *segment, target int64) bool {
 	if !seg.gaps() || seg.end >= target || slices.ContainsFunc(kept, func(next segment) bool { return next.base == seg.end }) {
 		return false
 	}
 	return slices.ContainsFunc(old, func(o segment) bool {
-		return o.compacted.generation < seg.compacted.generation && o.base < seg.end && (!o.gaps() || o.end > seg.end)
+		return o.compacted.generation < seg.compacted.generation && o.base < seg.end && l.mayEndBehind(&o, seg.end)
 	})
+}
+
+// mayEndBehind tells if a segment may have offsets from one on. Unless its name says so it is read: it
+// may as well be a leftover whose neighbours are gone, and what is missing was lost.
+func (l *Log) mayEndBehind(seg *segment, offset int64) bool {
+	if seg.gaps() {
+		return seg.end > offset
+	}
+	behind := false
+	err := DumpSegment(l.store.opts.FS, l.store.path(l.segmentKey(seg)), func(_ int64, b batch.Batch) error {
+		behind = b.NextOffset() > offset
+		return nil
+	})
+	return behind || err != nil
 }
 
 // cutSegment cuts a segment, log and indexes, at seg.end. If the log is damaged

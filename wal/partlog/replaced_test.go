@@ -229,3 +229,35 @@ func TestMendedDamageDoesNotComeBack(t *testing.T) {
 	require.NoError(t, l.View().Read(&r, 0, 1<<20, true, m.end))
 	require.Nil(t, l.Damage())
 }
+
+// Goal: a lost segment costs no other. Method: the one before it was rewritten, and of the files that this
+// has replaced some are back, as after a power cut in the middle of their removal.
+func TestLostSegmentBehindARewrittenOne(t *testing.T) {
+	disk := vfs.NewMem(1)
+	opts := testOptions(disk)
+	size := int64(1500)
+	opts.Rolling = func(uint64) Rolling { return Rolling{Bytes: size} }
+	s := mustOpen(t, opts)
+	l, m := mustCreate(t, s, 1, 0), &modelLog{}
+	for range 8 {
+		mustAppend(t, l, m, testBatch(t, 1, 600, 1000, byte(m.end)), 0) // two in each segment
+	}
+	mustFlush(t, s)
+	segs := l.View().files.segs
+	path := func(i int) string { return s.path(l.segmentKey(&segs[i])) }
+	second, err := vfs.ReadFile(disk, path(1))
+	require.NoError(t, err)
+	size = 1 << 20
+	peer := func(_ context.Context, from, to int64) ([]byte, int64, error) {
+		return m.read(from, 1<<20, true, to), to, nil
+	}
+	_, err = l.Mend(t.Context(), []Range{{0, 4}}, peer, nil)
+	require.NoError(t, err)
+	s.Close()
+	require.NoError(t, vfs.ReplaceFile(disk, path(1), second))
+	require.NoError(t, disk.Remove(path(2)))
+
+	found, err := mustOpen(t, opts, m.durable(1)).Log(1).Verify(t.Context(), nil)
+	require.NoError(t, err)
+	require.Equal(t, []Range{{4, 6}}, found.Bad)
+}

@@ -41,7 +41,7 @@ func (n *node) audit(shard uint64) {
 		return
 	}
 	_, _ = again.Open(nil) // only Load can fail
-	defer again.Close() //nolint:errcheck // its disk is thrown away
+	defer again.Close()    //nolint:errcheck // its disk is thrown away
 	found := n.readAll(again, " by a start after this checkpoint")
 	if n.rotten != nil {
 		return // to read would tell the node of damage that it has to find by itself

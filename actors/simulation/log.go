@@ -22,9 +22,10 @@ import (
 type drive struct {
 	mem      *vfs.Mem
 	journal  *journal
-	restored bool    // from an old copy
-	rotten   *damage // nil for none
-	served   bool    // a start of this node has come to its end
+	restored bool     // from an old copy
+	rotten   *damage  // nil for none
+	scarred  []string // files that have had a bit flip; a second one would be another fault
+	served   bool     // a start of this node has come to its end
 }
 
 // journal is the model of a write-ahead log.
@@ -38,7 +39,7 @@ const logFile = dataDir + "/" + datadir.LogDir + "/log"
 
 // copy returns what a backup of the disk would hold.
 func (d *drive) copy() drive {
-	c := drive{restored: true, mem: d.mem.Clone(), journal: &journal{mark: d.journal.mark, replicas: make(map[raft.Stored]*stored)}}
+	c := drive{restored: true, scarred: slices.Clone(d.scarred), mem: d.mem.Clone(), journal: &journal{mark: d.journal.mark, replicas: make(map[raft.Stored]*stored)}}
 	c.mem.Crash()
 	for id, s := range d.journal.replicas {
 		kept := *s

@@ -64,6 +64,7 @@ func TestNamedSeeds(t *testing.T) {
 		{"start-unnoted", 1, cramped},
 		{"transaction-reclaimed", 1, func(x weather) bool { return x.transactions && x.keep }},
 		{"void-outlived", 785, rotting},
+		{"leftover-counts", 1453, rotting},
 		{"mended-comes-back", 60, rotting},
 		{"garbage-stays", 1, func(x weather) bool { return x.sticky && x.operate }},
 		{"window-kept", 1, anyWeather},

@@ -53,7 +53,9 @@ func (d *damage) helped() bool {
 func (n *node) rot() {
 	w := n.w
 	kinds := [][]string{{".spill"}, {".log", ".kept", ".wal"}}[w.rng.IntN(2)]
-	files := slices.DeleteFunc(n.filesBelow(path.Join(dataDir, "replicas")), func(f string) bool { return !slices.Contains(kinds, path.Ext(f)) })
+	files := slices.DeleteFunc(n.filesBelow(path.Join(dataDir, "replicas")), func(f string) bool {
+		return !slices.Contains(kinds, path.Ext(f)) || slices.Contains(n.scarred, f)
+	})
 	if len(files) == 0 {
 		return
 	}
@@ -74,6 +76,7 @@ func (n *node) rot() {
 		at := w.rng.IntN(len(content))
 		w.happens("bit flipped", n, fmt.Sprint(name, " at ", at))
 		n.rotten = &damage{hit: n.spansOf(name, content, int64(at)), help: -1}
+		n.scarred = append(n.scarred, name)
 		n.overwrite(name, int64(at), content[at]^1<<w.rng.IntN(8))
 	}
 }

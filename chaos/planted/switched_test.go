@@ -60,6 +60,7 @@ var simulated = []switched{
 	never("quota", "wal/vfs/full.go", "errors.Is(err, syscall.EDQUOT)"),
 	{"start-unnoted", "actors/node/datadir/identity.go", "if !uncounted &&", "if !ON && !uncounted &&"},
 	skip("void-outlived", "wal/partlog/spill_open.go", "s.spillSeq = max(s.spillSeq, seq) // that file may be gone, and a new one must not get its number"),
+	before("leftover-counts", "wal/partlog/load.go", "behind := false", "return true"),
 	before("mended-comes-back", "wal/partlog/read.go", "f, err := v.log.loadedFiles(v)",
 		"if chain := v.spillChain(); len(chain) > 0 && r.offset >= chain[0].base { return v.readSpill(dst, r, chain) }"),
 	{"transaction-reclaimed", "wal/partlog/clean_write.go", "if p.copies {", "if p.copies && !ON {"},

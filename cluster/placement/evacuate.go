@@ -81,6 +81,8 @@ func (e *evacuation) wait(s *metafsm.Shard) {
 	what := "is being taken out"
 	if ReplacementComing(e.image, s) {
 		what = "waits until its successor has the data"
+	} else if node := AbsentSuccessor(e.image, s); node != 0 {
+		what = fmt.Sprintf("waits for its successor on broker %d, which is away: start that one, or remove it", node)
 	}
 	e.out.Waiting = append(e.out.Waiting, fmt.Sprintf("shard %d: the replica on broker %d %s", s.ID, e.node, what))
 }

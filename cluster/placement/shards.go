@@ -142,6 +142,16 @@ func ReplacementComing(i *metafsm.Image, s *metafsm.Shard) bool {
 	return MayGrow(i) && slices.ContainsFunc(MissingReplicas(i), func(r metafsm.AddReplica) bool { return r.Shard == s.ID })
 }
 
+// AbsentSuccessor returns a node that is away and is to get a vote in a shard with records, 0 for none.
+func AbsentSuccessor(i *metafsm.Image, s *metafsm.Shard) int32 {
+	for _, r := range s.Replicas {
+		if b := i.Broker(r.NodeID); s.Kind != metafsm.Meta && r.Role == metafsm.NonVoter && b != nil && b.Fenced && !b.Cordoned {
+			return b.ID
+		}
+	}
+	return 0
+}
+
 // WantedVoters returns how many of a shard's members should vote: all for data
 // and coordination shards, an odd number up to Params.MetaVoters for the
 // metadata shard once there are three nodes. The caller promotes a non-voter

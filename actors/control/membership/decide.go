@@ -136,7 +136,7 @@ func (f *facts) leave() step {
 		case r.Role != metafsm.Leaving:
 		case f.follows(r.ReplicaID):
 			return step{kind: removeRaft, replica: r.ReplicaID}
-		case !f.votes(r.ReplicaID) || f.awaitsReplacement():
+		case !f.votes(r.ReplicaID) || f.awaitsReplacement(r):
 		case r.ReplicaID == f.self:
 			if to := f.successor(); to != 0 {
 				self = step{kind: transfer, replica: to} // after the others: it ends this leadership
@@ -149,15 +149,18 @@ func (f *facts) leave() step {
 }
 
 // awaitsReplacement tells if the shard has fewer voters that stay than it wants,
-// and will get another.
-func (f *facts) awaitsReplacement() bool {
+// and will get another. A voter that answers also waits for a successor that is away: else
+// a moment's absence of that one would cost the shard its third copy.
+func (f *facts) awaitsReplacement(leaving metafsm.Replica) bool {
+	useful := len(f.members.Voters) > 2 && !f.parts(leaving) && (leaving.ReplicaID == f.self || f.progress[leaving.ReplicaID].Active)
 	stay := 0
 	for _, r := range f.shard.Replicas {
 		if r.Role == metafsm.Voter && f.votes(r.ReplicaID) {
 			stay++
 		}
 	}
-	return stay < placement.WantedVoters(f.image, f.shard, f.params) && placement.ReplacementComing(f.image, f.shard)
+	return stay < placement.WantedVoters(f.image, f.shard, f.params) &&
+		(placement.ReplacementComing(f.image, f.shard) || useful && placement.AbsentSuccessor(f.image, f.shard) != 0)
 }
 
 // canSpare tells if a majority of the other voters answers.

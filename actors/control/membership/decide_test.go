@@ -183,6 +183,9 @@ func (w *world) checkRemoval(g *group, f *facts, replica uint64) {
 		return
 	}
 	if home := w.home(g.members.Voters[replica]); !w.up[home] && f.image.Broker(home).Fenced {
+		if len(g.members.Voters)%2 == 1 && f.awaitsReplacement(metafsm.Replica{ReplicaID: replica, NodeID: home}) {
+			require.Equal(w.t, promote, f.promote().kind, "it may come back before its successor has the data")
+		}
 		return // no service is lost with who is away
 	}
 	stay := 0
@@ -193,6 +196,9 @@ func (w *world) checkRemoval(g *group, f *facts, replica uint64) {
 	}
 	if placement.ReplacementComing(f.image, f.shard) {
 		require.GreaterOrEqual(w.t, stay, placement.WantedVoters(f.image, f.shard, params), "a replacement is coming")
+	}
+	if home := w.home(g.members.Voters[replica]); w.up[home] && !w.parts[home] && len(g.members.Voters) > 2 && placement.AbsentSuccessor(f.image, f.shard) != 0 {
+		require.GreaterOrEqual(w.t, stay, placement.WantedVoters(f.image, f.shard, params), "its successor is only away")
 	}
 }
 
@@ -432,7 +438,9 @@ func (w *world) checkSettled(s *metafsm.Shard) {
 		require.True(w.t, voters[id] || !w.spare(g, id), "shard %d: Raft has %d", s.ID, id)
 	}
 	for _, r := range s.Replicas {
-		if r.Role == metafsm.Leaving {
+		// One that is there waits for a successor that is not, until people remove that one.
+		waits := w.up[r.NodeID] && len(g.members.Voters) > 2 && placement.AbsentSuccessor(w.m.Image(), s) != 0
+		if r.Role == metafsm.Leaving && !waits {
 			require.False(w.t, liveStay > 0 && w.spare(g, r.ReplicaID), "shard %d: replica %d could have left", s.ID, r.ReplicaID)
 		}
 	}

@@ -8,10 +8,12 @@ import (
 	"regexp"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/bench/report"
 )
@@ -69,7 +71,13 @@ func TestBenchAnyBroker(t *testing.T) {
 	require.Zero(t, count())
 	chronik(t, "", append(benchArgs, "--keep")...).ok(t)
 	require.Equal(t, 1, count())
-	chronik(t, "", append(benchArgs, "--rate", "100000000", "--records", "100000")...).fails(t, exitFailure, "the rate was not reached")
+	// With 500 records under way at most, these take longer than a run may lag on any machine.
+	c.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		time.Sleep(20 * time.Millisecond)
+		return nil, nil, false
+	})
+	chronik(t, "", append(benchArgs, "--rate", "100000000", "--records", "10000")...).fails(t, exitFailure, "the rate was not reached")
 	require.Equal(t, 1, count())
 }
 

@@ -65,7 +65,17 @@ func (s *saramaClient) Produce(_ context.Context, topic, codec string, idempoten
 		"none": sarama.CompressionNone, "gzip": sarama.CompressionGZIP, "snappy": sarama.CompressionSnappy,
 		"lz4": sarama.CompressionLZ4, "zstd": sarama.CompressionZSTD,
 	}[codec]
-	p, err := sarama.NewSyncProducer(s.addr, cfg)
+	c, err := sarama.NewClient(s.addr, cfg)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	// If the goroutines of several partitions open a connection at once, sarama can take it for broken,
+	// close it and send again, which without idempotence may write records twice.
+	for partition := range int32(partitions) {
+		_, _ = c.Leader(topic, partition) // opens it; the producer asks again if there is none yet
+	}
+	p, err := sarama.NewSyncProducerFromClient(c)
 	if err != nil {
 		return err
 	}

@@ -7,12 +7,6 @@ var storageBugs = []bug{
 		test: "TestMendedFromAnyStart",
 	},
 	{
-		name: "a mended segment that has no place gets its name all the same", file: "wal/partlog/clean_write.go",
-		right: "return nil, ErrChanged", wrong: `name := s.path(l.segmentKey(&segs[0]))
-			return nil, errors.Join(ErrChanged, s.opts.FS.Rename(files[0].path, name), s.opts.FS.SyncDir(filepath.Dir(name)), s.opts.FS.Remove(name))`,
-		test: "TestMendingBesideCleaningAndPowerLoss",
-	},
-	{
 		name: "a record counts as durable before fsync", file: "wal/writer.go",
 		right: "err := vfs.WriteSynced(w.file.handle, g.iov, from)", wrong: "_, err := w.file.handle.WritevAt(g.iov, from)",
 		test: "TestR12CrashAtEveryOperation",

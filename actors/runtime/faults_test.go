@@ -398,7 +398,10 @@ func TestWatchdog(t *testing.T) {
 	require.Equal(t, 1, st.Depth)
 	held.Stop()
 	wait(t, held.Done(), "the stop")
-	s.watchdog.scan()
+	eventually(t, "the end of the turn in which it stopped", func() bool {
+		s.watchdog.scan()
+		return len(over) > 0
+	})
 	require.Equal(t, held, wait(t, over, "the end of the stalled actor"))
 	s.watchdog.opts.Interval = time.Millisecond
 	s.watchdog.start()

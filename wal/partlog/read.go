@@ -189,13 +189,10 @@ func (v *View) readFiles(dst *Read, r *readRange) (int64, error) {
 	// Only the directory tells if segments have taken the place of a spill chain that was found at open.
 	f, err := v.log.loadedFiles(v)
 	if err != nil {
-		f = v.files // which is better than nothing
-	}
-	if f != nil && len(f.spill) > 0 && r.offset >= f.spill[0].base {
-		return v.readSpill(dst, r, f.spill)
-	}
-	if err != nil {
 		return 0, err
+	}
+	if len(f.spill) > 0 && r.offset >= f.spill[0].base {
+		return v.readSpill(dst, r, f.spill)
 	}
 	i := searchSegments(f.segs, r.offset)
 	if i < 0 || r.offset >= f.segs[i].end {

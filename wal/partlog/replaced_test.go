@@ -3,6 +3,7 @@ package partlog
 import (
 	"context"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,25 +12,60 @@ import (
 	"chronik/wal/vfs"
 )
 
+// sharingASpillFile opens a store in which partition 1 has offsets 0 and 1 in a spill file that stays
+// as long as partition 2 needs it.
+func sharingASpillFile(t *testing.T, opts Options) (s *Store, m, other *modelLog) {
+	s, m, other = mustOpen(t, opts), &modelLog{}, &modelLog{}
+	mustAppend(t, mustCreate(t, s, 1, 0), m, testBatch(t, 2, 40, 1000, 'o'), 0)
+	mustAppend(t, mustCreate(t, s, 2, 0), other, testBatch(t, 1, 500, 1000, 'x'), 0)
+	mustFlush(t, s)
+	return s, m, other
+}
+
+// replaced has a snapshot put one batch in the place of what partition 1 has.
+func replaced(t *testing.T, s *Store, b []byte) *modelLog {
+	l, err := s.Replace(1, 0)
+	require.NoError(t, err)
+	now := &modelLog{}
+	mustAppend(t, l, now, b, 0)
+	mustFlush(t, s)
+	return now
+}
+
+// damageSpilled flips a bit in the first batch that partition 1 has in a spill file.
+func damageSpilled(t *testing.T, disk *vfs.Mem, s *Store) {
+	x := s.Log(1).View().files.spill[0]
+	flipBit(t, disk, s.path(s.spillKey(x.file.seq)), x.pos+80, 1)
+}
+
+// inTwos opens a store whose partition 1 has two batches in each segment. What is rewritten
+// afterwards has segments of another size.
+func inTwos(t *testing.T, opts Options, batches int, then int64) (*Store, *Log, *modelLog) {
+	size := int64(1500)
+	opts.Rolling = func(uint64) Rolling { return Rolling{Bytes: size} }
+	s := mustOpen(t, opts)
+	l, m := mustCreate(t, s, 1, 0), &modelLog{}
+	for range batches {
+		mustAppend(t, l, m, testBatch(t, 1, 600, 1000, byte(m.end)), 0)
+	}
+	mustFlush(t, s)
+	size = then
+	return s, l, m
+}
+
+// help answers as a replica that has these records.
+func (m *modelLog) help(_ context.Context, from, to int64) ([]byte, int64, error) {
+	return m.read(from, 1<<20, true, to), to, nil
+}
+
 // Goal: records that a snapshot from another replica has replaced do not come back with a restart,
 // though they are still in a spill file that another partition needs: the sender may have
 // compacted them away.
 func TestReplacedRecordsDoNotComeBack(t *testing.T) {
 	opts := testOptions(vfs.NewMem(1))
-	s := mustOpen(t, opts)
-	old, other := &modelLog{}, &modelLog{}
-	mustAppend(t, mustCreate(t, s, 1, 0), old, testBatch(t, 2, 40, 1000, 'o'), 0)
-	mustAppend(t, mustCreate(t, s, 2, 0), other, testBatch(t, 1, 500, 1000, 'x'), 0)
-	mustFlush(t, s)
-
-	l, err := s.Replace(1, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	now := &modelLog{}
-	mustAppend(t, l, now, batch.AppendFiller(nil, 0, 1, 0), 0) // two offsets without records
-	mustFlush(t, s)
-	checkLog(t, l, now, 1000)
+	s, _, other := sharingASpillFile(t, opts)
+	now := replaced(t, s, batch.AppendFiller(nil, 0, 1, 0)) // two offsets without records
+	checkLog(t, s.Log(1), now, 1000)
 	s.Close()
 
 	s = mustOpen(t, opts, now.durable(1), other.durable(2))
@@ -41,11 +77,7 @@ func TestReplacedRecordsDoNotComeBack(t *testing.T) {
 func TestReplacedRecordsDoNotComeBackFromPinnedFiles(t *testing.T) {
 	for _, before := range []bool{true, false} {
 		opts := testOptions(vfs.NewMem(1))
-		s := mustOpen(t, opts)
-		old, other := &modelLog{}, &modelLog{}
-		mustAppend(t, mustCreate(t, s, 1, 0), old, testBatch(t, 2, 40, 1000, 'o'), 0)
-		mustAppend(t, mustCreate(t, s, 2, 0), other, testBatch(t, 1, 500, 1000, 'x'), 0)
-		mustFlush(t, s)
+		s, old, other := sharingASpillFile(t, opts)
 		s.Pin()
 		useless := func() {
 			for id, m := range map[uint64]*modelLog{1: old, 2: other} {
@@ -56,13 +88,7 @@ func TestReplacedRecordsDoNotComeBackFromPinnedFiles(t *testing.T) {
 		if before {
 			useless()
 		}
-		l, err := s.Replace(1, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		now := &modelLog{}
-		mustAppend(t, l, now, batch.AppendFiller(nil, 0, 1, 0), 0) // two offsets without records
-		mustFlush(t, s)
+		now := replaced(t, s, batch.AppendFiller(nil, 0, 1, 0)) // two offsets without records
 		if !before {
 			mustAppend(t, s.Log(2), other, testBatch(t, 1, 900, 1000, 'y'), 0)
 			mustFlush(t, s)
@@ -80,14 +106,8 @@ func TestReplacedRecordsDoNotComeBackFromPinnedFiles(t *testing.T) {
 // Goal: the same for damage, which may be the reason for the snapshot.
 func TestReplacedDamageDoesNotComeBack(t *testing.T) {
 	disk := vfs.NewMem(1)
-	s := mustOpen(t, testOptions(disk))
-	m, other := &modelLog{}, &modelLog{}
-	l := mustCreate(t, s, 1, 0)
-	mustAppend(t, l, m, testBatch(t, 2, 40, 1000, 'o'), 0)
-	mustAppend(t, mustCreate(t, s, 2, 0), other, testBatch(t, 1, 500, 1000, 'x'), 0)
-	mustFlush(t, s)
-	x := l.View().files.spill[0]
-	flipBit(t, disk, s.path(s.spillKey(x.file.seq)), x.pos+80, 1)
+	s, m, other := sharingASpillFile(t, testOptions(disk))
+	damageSpilled(t, disk, s)
 
 	l, err := s.Replace(1, 0)
 	if err != nil {
@@ -110,16 +130,7 @@ func TestReplacedDamageDoesNotComeBack(t *testing.T) {
 func TestMendingBesideCleaningAndPowerLoss(t *testing.T) {
 	disk := vfs.NewMem(1)
 	opts := testOptions(disk)
-	size := int64(1500)
-	opts.Rolling = func(uint64) Rolling { return Rolling{Bytes: size} }
-	s := mustOpen(t, opts)
-	l, m := mustCreate(t, s, 1, 0), &modelLog{}
-	for range 12 {
-		mustAppend(t, l, m, testBatch(t, 1, 600, 1000, byte(m.end)), 0)
-	}
-	mustFlush(t, s)
-
-	size = 4000
+	_, l, m := inTwos(t, opts, 12, 4000)
 	peer := func(ctx context.Context, from, to int64) ([]byte, int64, error) {
 		_, err := l.Clean(ctx, Cleaning{NowMs: 2000})
 		return m.read(from, 1<<20, true, to), to, err
@@ -130,7 +141,7 @@ func TestMendingBesideCleaningAndPowerLoss(t *testing.T) {
 	disk.Crash()
 
 	opts.Files = NewFileCache(4)
-	s = mustOpen(t, opts, m.durable(1))
+	s := mustOpen(t, opts, m.durable(1))
 	if err := s.Log(1).Load(); err != nil {
 		t.Errorf("after the power loss: %v", err)
 	}
@@ -142,11 +153,7 @@ func TestMendingBesideCleaningAndPowerLoss(t *testing.T) {
 func TestVoidsGoWithTheirSpillFiles(t *testing.T) {
 	disk := vfs.NewMem(1)
 	opts := testOptions(disk)
-	s := mustOpen(t, opts)
-	other := &modelLog{}
-	mustAppend(t, mustCreate(t, s, 1, 0), &modelLog{}, testBatch(t, 2, 40, 1000, 'o'), 0)
-	mustAppend(t, mustCreate(t, s, 2, 0), other, testBatch(t, 1, 500, 1000, 'x'), 0)
-	mustFlush(t, s)
+	s, _, other := sharingASpillFile(t, opts)
 	s.Drop(1)
 	mustFlush(t, s)
 	l, now := mustCreate(t, s, 1, 0), &modelLog{}
@@ -183,18 +190,10 @@ func TestVoidsGoWithTheirSpillFiles(t *testing.T) {
 // spill files are gone at a restart, and the void that names one of them is still there.
 func TestVoidsDoNotCoverLaterSpillFiles(t *testing.T) {
 	opts := testOptions(vfs.NewMem(1))
-	s := mustOpen(t, opts)
-	old, other := &modelLog{}, &modelLog{}
-	mustAppend(t, mustCreate(t, s, 1, 0), old, testBatch(t, 1, 40, 1000, 'o'), 0)
-	mustAppend(t, mustCreate(t, s, 2, 0), other, testBatch(t, 1, 500, 1000, 'x'), 0)
-	mustFlush(t, s)
+	s, old, other := sharingASpillFile(t, opts)
 	mustAppend(t, s.Log(1), old, testBatch(t, 1, 40, 1000, 'o'), 0)
 	mustFlush(t, s)
-	l, err := s.Replace(1, 0)
-	require.NoError(t, err)
-	now := &modelLog{}
-	mustAppend(t, l, now, testBatch(t, 2, 900, 1000, 'n'), 0) // to a segment
-	mustFlush(t, s)
+	now := replaced(t, s, testBatch(t, 3, 900, 1000, 'n')) // to a segment
 	s.Close()
 
 	s = mustOpen(t, opts, now.durable(1), other.durable(2))
@@ -207,25 +206,22 @@ func TestVoidsDoNotCoverLaterSpillFiles(t *testing.T) {
 }
 
 // Goal: the very first read after a restart gets what was mended, not the damaged batch that is still
-// in a spill file which another partition needs.
+// in a spill file which another partition needs. While the directory cannot be read, it gets neither.
 func TestMendedDamageDoesNotComeBack(t *testing.T) {
 	disk := vfs.NewMem(1)
-	s := mustOpen(t, testOptions(disk))
-	m, other := &modelLog{}, &modelLog{}
-	l := mustCreate(t, s, 1, 0)
-	mustAppend(t, l, m, testBatch(t, 2, 40, 1000, 'o'), 0)
-	mustAppend(t, mustCreate(t, s, 2, 0), other, testBatch(t, 1, 500, 1000, 'x'), 0)
-	mustFlush(t, s)
-	x := l.View().files.spill[0]
-	flipBit(t, disk, s.path(s.spillKey(x.file.seq)), x.pos+80, 1)
-	peer := func(_ context.Context, _, to int64) ([]byte, int64, error) { return m.batches[0], to, nil }
-	_, err := l.Mend(t.Context(), []Range{{0, m.end}}, peer, nil)
+	s, m, other := sharingASpillFile(t, testOptions(disk))
+	damageSpilled(t, disk, s)
+	_, err := s.Log(1).Mend(t.Context(), []Range{{0, m.end}}, m.help, nil)
 	require.NoError(t, err)
 	s.Close()
 
-	l = mustOpen(t, testOptions(disk), m.durable(1), other.durable(2)).Log(1)
+	faulty := vfs.NewFault(disk)
+	l := mustOpen(t, testOptions(faulty), m.durable(1), other.durable(2)).Log(1)
 	var r Read
 	defer r.Release()
+	unlisted := faulty.Inject(vfs.Rule{Ops: vfs.OpList, Err: syscall.EIO})
+	require.ErrorIs(t, l.View().Read(&r, 0, 1<<20, true, m.end), syscall.EIO)
+	unlisted.Remove()
 	require.NoError(t, l.View().Read(&r, 0, 1<<20, true, m.end))
 	require.Nil(t, l.Damage())
 }
@@ -235,23 +231,12 @@ func TestMendedDamageDoesNotComeBack(t *testing.T) {
 func TestLostSegmentBehindARewrittenOne(t *testing.T) {
 	disk := vfs.NewMem(1)
 	opts := testOptions(disk)
-	size := int64(1500)
-	opts.Rolling = func(uint64) Rolling { return Rolling{Bytes: size} }
-	s := mustOpen(t, opts)
-	l, m := mustCreate(t, s, 1, 0), &modelLog{}
-	for range 8 {
-		mustAppend(t, l, m, testBatch(t, 1, 600, 1000, byte(m.end)), 0) // two in each segment
-	}
-	mustFlush(t, s)
+	s, l, m := inTwos(t, opts, 8, 1<<20)
 	segs := l.View().files.segs
 	path := func(i int) string { return s.path(l.segmentKey(&segs[i])) }
 	second, err := vfs.ReadFile(disk, path(1))
 	require.NoError(t, err)
-	size = 1 << 20
-	peer := func(_ context.Context, from, to int64) ([]byte, int64, error) {
-		return m.read(from, 1<<20, true, to), to, nil
-	}
-	_, err = l.Mend(t.Context(), []Range{{0, 4}}, peer, nil)
+	_, err = l.Mend(t.Context(), []Range{{0, 4}}, m.help, nil)
 	require.NoError(t, err)
 	s.Close()
 	require.NoError(t, vfs.ReplaceFile(disk, path(1), second))

@@ -53,6 +53,8 @@ func Evacuate(i *metafsm.Image, node int32, metadata, replace bool, p Params) Ev
 		r, member := s.Replica(node)
 		switch {
 		case !member, s.Kind == metafsm.Meta && !metadata, r.Role == metafsm.Leaving:
+		case replace && e.stalled: // the node that is away may be the only one that can take the rest
+			later++
 		case e.refuse(s, r):
 			return Evacuation{Refused: e.out.Refused}
 		case len(e.out.Waiting)+e.begun >= evacuateAtOnce:
@@ -74,6 +76,7 @@ type evacuation struct {
 	replace bool
 	params  Params
 	begun   int
+	stalled bool // by a successor that is away
 	out     Evacuation
 }
 
@@ -82,6 +85,7 @@ func (e *evacuation) wait(s *metafsm.Shard) {
 	if ReplacementComing(e.image, s) {
 		what = "waits until its successor has the data"
 	} else if node := AbsentSuccessor(e.image, s); node != 0 {
+		e.stalled = true
 		what = fmt.Sprintf("waits for its successor on broker %d, which is away: start that one, or remove it", node)
 	}
 	e.out.Waiting = append(e.out.Waiting, fmt.Sprintf("shard %d: the replica on broker %d %s", s.ID, e.node, what))

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -57,6 +58,32 @@ func TestEvacuationIsPaced(t *testing.T) {
 	again := Evacuate(r.m.Image(), 1, false, true, Params{})
 	require.Empty(t, again.Commands, "the same plan does not begin more")
 	require.NotEmpty(t, again.Waiting)
+}
+
+// Goal: a plan that waits for a node which is away names it, and only then. It is not refused for the shards
+// that have yet to begin, though no other node can take them.
+func TestEvacuationWaitsForASuccessorThatIsAway(t *testing.T) {
+	for _, shards := range []int{1, 4} {
+		r := formed(t, 4)
+		r.settle(Params{DataShardsPerNode: shards, CoordinationShards: 1})
+		var successor *metafsm.AddReplica
+		for _, c := range Evacuate(r.m.Image(), 1, false, true, Params{}).Commands {
+			if add, ok := c.(*metafsm.AddReplica); ok {
+				successor = add
+			}
+			r.must(c)
+		}
+		for away, what := range []string{
+			"waits until its successor has the data",
+			fmt.Sprintf("waits for its successor on broker %d, which is away: start that one, or remove it", successor.Node),
+		} {
+			r.must(&metafsm.FenceBroker{ID: successor.Node, BootEpoch: 1, Fenced: away == 1})
+			e := Evacuate(r.m.Image(), 1, false, true, Params{})
+			require.Empty(t, e.Refused)
+			require.Empty(t, e.Commands)
+			require.Contains(t, e.Waiting, fmt.Sprintf("shard %d: the replica on broker 1 %s", successor.Shard, what))
+		}
+	}
 }
 
 // Goal: afterwards no node is preferred by two shards more than another that

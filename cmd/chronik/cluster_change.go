@@ -63,7 +63,8 @@ func newClusterDrain() *cobra.Command {
 and nothing is changed, if a shard has no other node to go to. The node stays a
 member and keeps its copy of the metadata, but gets no leaders, replicas, new topics
 or the controller until 'chronik cluster undrain', also over restarts; stop it and
-use 'chronik cluster remove' to give it up.
+use 'chronik cluster remove' to give it up. If a node that is to take a replica
+over goes away meanwhile, the drain names it and waits until it is back or removed.
 
 ` + changeHelp,
 		Example: `  chronik cluster drain 4`,

@@ -124,8 +124,9 @@ func New(opts Options) *Clock {
 
 // begin returns the time of day at a start. If the machine still runs that was up when the
 // last process did, it knows how much time has passed. Otherwise only its clock does: the
-// node may have been off for years. A jump that did not count goes on not to count, unless
-// somebody has put the clock right; and time never goes back behind what was written.
+// node may have been off for years. A jump ahead that did not count goes on not to count. One back
+// is not made up for: if somebody has put the clock right meanwhile, the time would be ahead by
+// as much. And time never goes back behind what was written.
 func begin(s *State, wall time.Time, boot string, ago time.Duration) time.Time {
 	if s == nil {
 		return wall
@@ -136,7 +137,7 @@ func begin(s *State, wall time.Time, boot string, ago time.Duration) time.Time {
 			return now
 		}
 	}
-	if now := wall.Add(-time.Duration(s.AheadMs) * time.Millisecond); s.AheadMs != 0 && !now.Before(last) {
+	if now := wall.Add(-time.Duration(s.AheadMs) * time.Millisecond); s.AheadMs > 0 && !now.Before(last) {
 		return now
 	}
 	if wall.Before(last) {

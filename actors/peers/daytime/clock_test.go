@@ -189,6 +189,27 @@ func TestTimeOffIsNoJump(t *testing.T) {
 	require.WithinDuration(t, now.Add(480*time.Hour), c.Now(), 0)
 }
 
+// Goal: whichever way a clock was wrong, and whether or not it was put right while the machine was
+// off, a lone node's time is not ahead afterwards: that would delete what is not due.
+func TestWrongClockAndARebootPutNoTimeAhead(t *testing.T) {
+	for _, by := range []time.Duration{time.Unix(0, 0).Sub(noon), -2 * time.Hour, 2 * time.Hour, 300 * 24 * time.Hour} {
+		for _, off := range []time.Duration{time.Minute, 99 * time.Hour} {
+			for _, putRight := range []bool{false, true} {
+				m := newMachine()
+				c := m.start(alone)
+				m.set(by)
+				m.look(c)
+				if m.restart(off); putRight {
+					m.set(-by)
+				}
+				c = m.start(alone)
+				m.look(c)
+				require.WithinRange(t, c.Now(), noon, noon.Add(off), "wrong by %v, off for %v, put right: %t", by, off, putRight)
+			}
+		}
+	}
+}
+
 // Goal: a machine that begins with a wrong clock and soon asks a time server costs a lone node
 // nothing: until then nothing is deleted for the time.
 func TestMachineSetsItsClockBack(t *testing.T) {

@@ -72,6 +72,7 @@ func TestModelHasTheMannersOfTheEngine(t *testing.T) {
 		"it starts again: false",
 		"in the next process: false",
 		"removal of the last voter: " + raft.ErrRefused.Error(),
+		"it knows at its next start that it is the last one: true",
 	}
 	t.Run("Dragonboat", func(t *testing.T) {
 		t.Parallel()
@@ -325,6 +326,11 @@ func (p *player) shrink() {
 	p.end(3)
 	_, _ = p.remove(2), p.remove(4) // the next step tells
 	p.say("removal of the last voter", p.remove(1))
+	for _, id := range []uint64{1, 2, 4} {
+		p.end(id)
+	}
+	p.start(1)
+	p.say("it knows at its next start that it is the last one", p.await(patience, func() bool { return p.leads(1) }))
 }
 
 // words is a state machine: the commands that it was given, each once.

@@ -41,6 +41,7 @@ type stored struct {
 	members        members // as of base
 	entries        []logEntry
 	synced         uint64
+	commit         uint64 // the index of the last change of members; no later one is durable
 	checkpoint     uint64 // as the state machine says; bounds what is let go (R11)
 	snap           wal.SnapshotRecord
 	image          []byte // of a received snapshot, until it is installed
@@ -435,7 +436,7 @@ func (p *peer) applyUpTo(index uint64) {
 		}
 		if e.change != nil {
 			changes = append(changes, e.change)
-			p.members = p.members.after(e.change, i)
+			p.members, p.disk.commit = p.members.after(e.change, i), max(p.disk.commit, i)
 		}
 	}
 	p.applied = max(p.applied, index)
@@ -497,7 +498,7 @@ func (p *peer) start(sm raft.StateMachine, campaign bool) {
 			panic(err)
 		}
 		p.applied, p.running = applied, true
-		p.commit, p.lastCmd = max(applied, p.disk.base), applied
+		p.commit, p.lastCmd = max(applied, p.disk.base, p.disk.commit), applied
 		p.members = p.disk.membersAt(max(applied, p.disk.base))
 		p.verified = p.commit
 		if snap := p.disk.snap; snap.Installed && snap.Index > applied {
@@ -507,6 +508,7 @@ func (p *peer) start(sm raft.StateMachine, campaign bool) {
 			}
 			p.install()
 		}
+		p.apply()
 		if campaign && p.disk.term == 0 {
 			p.g.elect(p)
 		}

@@ -17,7 +17,8 @@
 // on a copy of it (audit.go). Some runs wait for a rare state to strike in it (meetings.go).
 //
 // Then all faults end and the cluster has to become whole within a time. In some runs one fault
-// lasts, which the doctor has to name (findings.go). Everything that clients were told is compared
+// lasts, which the doctor has to name (findings.go); a single node gets a second one, and one of the
+// two is stopped (trial.go). Everything that clients were told is compared
 // with what the replicas hold: of transactions, that each is committed as a whole or not at
 // all, that each committed record is copied once, and that none holds readers back. In the end all
 // nodes stop at once, cleanly, and have given back what they had taken (borrowed.go).

@@ -138,6 +138,9 @@ func (w *world) setClock(n *node) {
 	}
 	w.meets("clock set", n)
 	n.clock.Off = time.Duration(w.rng.IntN(11)-5) * time.Hour
+	if len(w.members()) < 3 { // nobody could tell a node that its machine has started with a clock that is ahead
+		n.clock.Off = -n.clock.Off.Abs()
+	}
 	w.lasts(3*time.Second, func() { n.clock.Off = 0 })
 }
 

@@ -32,11 +32,11 @@ func besieged(by int) func(weather) bool { return func(x weather) bool { return 
 // planted; the one that is found belongs here.
 func TestNamedSeeds(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct {
-		bug  string
-		seed uint64
-		fits func(weather) bool
-	}{
+	runNamed(t, Options{Nodes: 1}, []named{
+		{"two-node-trial", 1, anyWeather},
+		{"clock-put-right", 120, crashing},
+	})
+	runNamed(t, Options{}, []named{
 		{"lost-log", 17, forgetful},
 		{"restored-backup", 140, forgetful},
 		{"new-disk", 6, forgetful},
@@ -73,7 +73,7 @@ func TestNamedSeeds(t *testing.T) {
 		{"watermark-ahead", 2, crashing},
 		{"producers-dropped", 1, crashing},
 		{"offset-reused", 18, crashing},
-		{"wake-up-lost", 28, anyWeather},
+		{"wake-up-lost", 34, anyWeather},
 		{"retry-at-new-offset", 2, anyWeather},
 		{"error-as-success", 2, anyWeather},
 		{"entry-after-lost-one", 3, anyWeather},
@@ -88,13 +88,23 @@ func TestNamedSeeds(t *testing.T) {
 		{"forgotten-read", 39, transacting},
 		{"pending-dropped", 244, transacting},
 		{"offsets-behind", 6, transacting},
-	} {
+	})
+}
+
+type named struct {
+	bug  string
+	seed uint64
+	fits func(weather) bool
+}
+
+func runNamed(t *testing.T, opts Options, cases []named) {
+	for _, c := range cases {
 		t.Run(c.bug, func(t *testing.T) {
 			t.Parallel()
-			_, err := Run(cmp.Or(*instead, c.seed), Options{})
+			_, err := Run(cmp.Or(*instead, c.seed), opts)
 			for seed := uint64(1); *search && err == nil && seed <= searchedSeeds; seed++ {
 				if c.fits(weatherOf(seed)) {
-					_, err = Run(seed, Options{})
+					_, err = Run(seed, opts)
 				}
 			}
 			require.NoError(t, err)

@@ -182,7 +182,7 @@ func (o *operator) drain(n *node) {
 // remove takes a node out of the cluster that has died for good, or one that runs.
 func (o *operator) remove(n *node) {
 	id, ok := registered(n)
-	if !ok {
+	if !ok || o.w.opts.Nodes < 3 && (len(o.w.members()) <= 3 || !o.w.redundant()) { // it has yet to grow: a death would stop it
 		return
 	}
 	o.w.meets("removal", n)

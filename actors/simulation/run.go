@@ -212,6 +212,9 @@ func (w *world) heal() {
 	if w.weather.siege > 0 && len(w.members()) >= 3 && !w.besiege() {
 		return
 	}
+	if len(w.members()) < 3 && !w.trial() {
+		return
+	}
 	// From here on messages are late now and then, which is what a wake-up could be
 	// lost by.
 	w.sim.SetFaults(runtime.SimFaults{LocalDelay: 0.2, DelayMax: 30 * time.Millisecond})

@@ -41,6 +41,18 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
+// Goal: the same for a single node, which grows or has a second one for a while, and for five.
+func TestOtherSizes(t *testing.T) {
+	t.Parallel()
+	for nodes, seeds := range map[int]uint64{1: 10, 5: 2} {
+		for seed := uint64(1); seed <= seeds; seed++ {
+			r, err := Run(seed, Options{Nodes: nodes})
+			require.NoError(t, err, "%d nodes", nodes)
+			require.Positive(t, r.Checked, "%d nodes, seed %d", nodes, seed)
+		}
+	}
+}
+
 // Goal: a seed that fails can be run again, step by step.
 func TestSameSeedSameTrace(t *testing.T) {
 	t.Parallel()

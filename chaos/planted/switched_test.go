@@ -38,6 +38,8 @@ var simulated = []switched{
 	before("drained-then-killed", "actors/node/lifecycle/present.go", "stored, err := l.Raft.Stored()", "return true, nil"),
 	never("dead-node", "actors/control/controller/actor.go", "slices.ContainsFunc(a.image.Brokers(), a.isDoubtful)"),
 	also("clock-ahead", "actors/peers/daytime/clock.go", "by <= int64(Tolerance)"),
+	also("clock-put-right", "actors/peers/daytime/clock.go", "s.AheadMs > 0"),
+	also("two-node-trial", "actors/node/lifecycle/release.go", "other.Fenced"),
 	before("recreated-topic", "cluster/groupfsm/fetch.go", "if ok && o.TopicID != noTopicID", "o.TopicID = noTopicID"),
 	before("connected-consumer", "cluster/metafsm/epochs.go", "return max(d.image.next.epoch-term, 0)", "return 0"),
 	before("slow-disk", "actors/node/examiner/facts.go", "if f.Disk.Full {", "delay = f.Unready"),

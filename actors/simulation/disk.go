@@ -39,7 +39,8 @@ func (n *node) mountDisk() {
 	n.fs = vfs.NewFault(n.mem.Boot())
 	n.refuseReads()
 	// A node that has to note who it is cannot do without room, and says so.
-	if n.served && n != w.operator.mending && (n.full || w.weather.full && !w.calm && w.rng.IntN(4) == 0) {
+	// One of two has to: it gets a new copy of the metadata after a stop.
+	if n.served && n != w.operator.mending && !n.released && (n.full || w.weather.full && !w.calm && w.rng.IntN(4) == 0) {
 		err := []error{syscall.ENOSPC, syscall.EDQUOT}[w.rng.IntN(2)]
 		w.happens("start without room", n, err.Error())
 		n.cramped = n.fs.Inject(vfs.Rule{Ops: []vfs.Op{vfs.OpCreate, vfs.OpWrite}[w.rng.IntN(2)], Path: datadir.IdentityFile + "*", Err: err})

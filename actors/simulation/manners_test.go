@@ -71,6 +71,7 @@ func TestModelHasTheMannersOfTheEngine(t *testing.T) {
 		"its log is gone: []",
 		"it starts again: false",
 		"in the next process: false",
+		"a voter that has missed its removal gives up its leader: true",
 		"removal of the last voter: " + raft.ErrRefused.Error(),
 		"it knows at its next start that it is the last one: true",
 	}
@@ -324,7 +325,11 @@ func (p *player) shrink() {
 	p.machines[3] = new(words)
 	p.say("in the next process", p.startShard(3) == nil)
 	p.end(3)
-	_, _ = p.remove(2), p.remove(4) // the next step tells
+	p.isolate(2, true)
+	_, _ = p.remove(2), p.remove(4) // the next steps tell
+	p.isolate(2, false)
+	p.say("a voter that has missed its removal gives up its leader",
+		p.await(patience, func() bool { return p.rafts[2].Leader(mannersShard, 2).LeaderID == 0 }))
 	p.say("removal of the last voter", p.remove(1))
 	for _, id := range []uint64{1, 2, 4} {
 		p.end(id)

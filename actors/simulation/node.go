@@ -149,7 +149,7 @@ func (n *node) ended(err error) {
 
 // stop stops the node in order, as a signal does, and then calls then.
 func (n *node) stop(then func()) {
-	n.stopping = true
+	n.stopping, n.released = true, n.w.opts.Nodes < 3 && len(n.w.members()) > 1
 	step := func(name string, do func()) []whole.Step {
 		return []whole.Step{{Name: name, Do: func(context.Context) error { do(); return nil }}}
 	}

@@ -104,6 +104,7 @@ func (g *group) look() {
 		if g.reachesMajority(p) {
 			works = true
 			g.w.guarded(p.n, p.heartbeat)
+			g.unheard(p)
 		} else if g.w.rng.IntN(2) == 0 {
 			p.resign()
 			p.leader = 0
@@ -122,6 +123,16 @@ func (g *group) look() {
 		if g.elect(g.replicas[(first+i)%len(g.replicas)]) {
 			g.idle = 0
 			return
+		}
+	}
+}
+
+// unheard has voters give up a leader that has removed them without their knowing.
+func (g *group) unheard(l *peer) {
+	for _, p := range g.replicas {
+		if p != l && p.running && p.leader != 0 && !p.leading() && p.members.votes(p.id) && l.members.changed > p.members.changed && !l.members.has(p.id) {
+			p.leader = 0
+			p.n.leaderChanged(p.info())
 		}
 	}
 }

@@ -26,7 +26,7 @@ type drive struct {
 	rotten   *damage  // nil for none
 	scarred  []string // files that have had a bit flip; a second one would be another fault
 	served   bool     // a start of this node has come to its end
-	released bool     // its last stop may have been that of one of two nodes
+	released bool     // its last stop was that of one of two nodes
 }
 
 // journal is the model of a write-ahead log.

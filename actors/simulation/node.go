@@ -12,6 +12,7 @@ import (
 	"chronik/actors/node/core"
 	"chronik/actors/node/lifecycle"
 	"chronik/actors/runtime"
+	"chronik/cluster/placement"
 	"chronik/cluster/replica"
 	"chronik/wal/partlog"
 	"chronik/wal/vfs"
@@ -149,7 +150,7 @@ func (n *node) ended(err error) {
 
 // stop stops the node in order, as a signal does, and then calls then.
 func (n *node) stop(then func()) {
-	n.stopping, n.released = true, n.w.opts.Nodes < 3 && len(n.w.members()) > 1
+	n.stopping, n.released = true, n.w.opts.Nodes < 3 && placement.Releases(n.Image.Load())
 	step := func(name string, do func()) []whole.Step {
 		return []whole.Step{{Name: name, Do: func(context.Context) error { do(); return nil }}}
 	}

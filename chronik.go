@@ -71,7 +71,9 @@ func Config(change func(*broker.Config)) Option {
 }
 
 // Start starts a node and returns when it serves clients. ctx bounds the start only.
-// The error is a sentence that says what to mend.
+// The error is a sentence that says what to mend; after that Start can be called again. But a disk
+// that fails or hangs, or a log that cannot be replayed, may keep the directory locked until the
+// program ends.
 func Start(ctx context.Context, options ...Option) (*Node, error) {
 	const free = "127.0.0.1:0"
 	s := settings{config: broker.Config{DataDir: "chronik-data", KafkaAddr: free, AdminAddr: free, RaftAddr: free, GossipAddr: free}}

@@ -16,9 +16,6 @@ func (s *LogStore) Close() error {
 // later. Who closes what writes to the log calls it first: a writer that waits would not end.
 func (s *LogStore) StopWaiting() { s.spares.stopWaiting() }
 
-// Failed returns a channel that is closed when the log has failed, before OnFatal is called.
-func (s *LogStore) Failed() <-chan struct{} { return s.fail.begun }
-
 func (s *LogStore) close() error {
 	s.StopWaiting()
 	s.releaser.close()

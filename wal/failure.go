@@ -17,7 +17,6 @@ type failure struct {
 	log     zerolog.Logger
 	onFatal func(error)
 	notify  func()        // wakes who waits for anything else
-	begun   chan struct{} // closed when there is a reason to stop
 	told    chan struct{} // closed when OnFatal has returned
 
 	mu  sync.Mutex
@@ -25,7 +24,7 @@ type failure struct {
 }
 
 func newFailure(log zerolog.Logger, onFatal func(error)) *failure {
-	return &failure{log: log, onFatal: onFatal, notify: func() {}, begun: make(chan struct{}), told: make(chan struct{})}
+	return &failure{log: log, onFatal: onFatal, notify: func() {}, told: make(chan struct{})}
 }
 
 // fail records err as the reason to stop, if it is the first.
@@ -44,7 +43,6 @@ func (f *failure) fail(err error) {
 		close(f.told)
 		return
 	}
-	close(f.begun)
 	f.log.Error().Err(err).Msg("log failed, nothing is acknowledged any more")
 	f.notify()
 	go func() {

@@ -184,8 +184,7 @@ func (b *Broker) Close(ctx context.Context) error {
 	})
 	b.audit.Close()
 	b.servers.wg.Wait()
-	b.node.AwaitJobs()
-	if !b.node.Failed() && !b.storage.broken {
+	if b.finishes(b.node.AwaitJobs, nil) && !b.node.Failed() {
 		b.node.Dir.Close()
 	}
 	b.log.Info().Dur("took", time.Since(begin)).Msg("stopped")
@@ -208,16 +207,16 @@ func (b *Broker) abandon() {
 	if links := b.net.links.Load(); links != nil {
 		links.Close(ctx) //nolint:errcheck // the start's error is reported
 	}
-	switch {
-	case b.node.Failed():
-		return // see closeRaft
-	case b.storage.raft != nil:
-		b.storage.raft.Close() //nolint:errcheck // the start's error is reported
-	case b.storage.log != nil:
-		b.storage.log.Close() //nolint:errcheck // the start's error is reported
-	}
 	b.audit.Close()
-	if b.node.Dir != nil {
+	var up <-chan time.Time
+	if b.node.Failed() { // the disk may hang
+		up = time.After(b.cfg.ShutdownTimeout)
+	}
+	closed := b.finishes(func() {
+		b.storage.close() //nolint:errcheck // the start's error is reported
+		b.node.AwaitJobs()
+	}, up)
+	if closed && b.node.Dir != nil {
 		b.node.Dir.Close()
 	}
 }

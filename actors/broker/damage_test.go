@@ -10,9 +10,11 @@ import (
 	"io/fs"
 	"path"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
+	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
@@ -107,6 +109,56 @@ func TestDamagedCheckpointIsRefused(t *testing.T) {
 		})
 	}
 	closeBroker(t, startOn(t, disk, nil))
+}
+
+// Goal: a start that fails does not give its directory up while a replica is still at work in it, and
+// does not wait for a disk that hangs either. Method: one replica's checkpoint is damaged, and is read
+// once the reading of another's hangs.
+func TestFailedStartKeepsADirectoryInUse(t *testing.T) {
+	t.Parallel()
+	disk := vfs.NewMem(1)
+	b := startOn(t, disk, nil)
+	newWitness(t, b).serves()
+	closeBroker(t, b)
+	slow, damaged := filesIn(t, disk, "/data/replicas/s2", ".full")[0], filesIn(t, disk, "/data/replicas/s3", ".full")[0]
+	rewrite(t, disk, damaged, flipMiddle)
+	fault, hang := vfs.NewFault(disk), make(chan struct{})
+	defer close(hang)
+	hanging := fault.Inject(vfs.Rule{Ops: vfs.OpRead, Path: slow, Hang: hang})
+	fault.Inject(vfs.Rule{Ops: vfs.OpRead, Path: damaged, Sleep: func() { <-hanging.Reached() }})
+	require.ErrorContains(t, startFails(t, broker.Config{DataDir: "/data", FS: fault, ShutdownTimeout: time.Second}), damaged)
+	require.ErrorIs(t, startFails(t, broker.Config{DataDir: "/data", FS: disk}), broker.ErrDataDirInUse)
+}
+
+// onLine is a log that does something at each line.
+type onLine func(line []byte)
+
+func (do onLine) Write(line []byte) (int, error) {
+	do(line)
+	return len(line), nil
+}
+
+// Goal: a stop ends, and says that it failed, if a failure halts Raft in the middle of it.
+// Method: the disk fails at the log's last record.
+func TestFailureDuringAStopEndsIt(t *testing.T) {
+	t.Parallel()
+	fault := vfs.NewFault(vfs.NewMem(1))
+	b := startOn(t, fault, func(cfg *broker.Config) {
+		cfg.Logger = zerolog.New(onLine(func(line []byte) {
+			if bytes.Contains(line, []byte(`"step":"checkpoint"`)) { // the one before Raft's
+				fault.Inject(vfs.Rule{Ops: vfs.OpWrite, Dir: "/data/wal", Err: syscall.EIO})
+			}
+		}))
+	})
+	closed := make(chan error, 1)
+	go func() { closed <- b.Close(context.Background()) }()
+	select {
+	case err := <-closed:
+		require.Error(t, err)
+	case <-time.After(patience):
+		t.Fatal("the stop hangs")
+	}
+	require.ErrorIs(t, <-b.Fatal(), syscall.EIO)
 }
 
 // Damage in a part of the write-ahead log that was synced and that is read

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"time"
 
 	"chronik/actors/node/core"
 	"chronik/actors/node/datadir"
@@ -28,7 +29,6 @@ type storage struct {
 	files   *partlog.FileCache
 	pace    *pacer
 	metrics *partlog.Metrics
-	broken  bool // the log has failed while it was closed
 }
 
 // ReadMark implements lifecycle.Storage.
@@ -37,12 +37,7 @@ func (*storage) ReadMark(fsys vfs.FS, dir string) (wal.Mark, error) { return wal
 // OpenLog implements lifecycle.Storage.
 func (s *storage) OpenLog() (_ core.Log, err error) {
 	b, n := s.b, s.b.node
-	// It never returns, so that the log lets go of none of Raft's workers. Raft would end the process
-	// with a panic of its own before the owner of the broker could say why and exit with ExitStorage.
-	failForGood := func(err error) {
-		n.Fatal(err)
-		select {}
-	}
+	halt := func(err error) { replica.Halt(n.Fatal, err) } // the log lets go of none of Raft's workers
 	s.log, err = wal.Open(wal.Options{
 		FS: b.cfg.FS, Dir: n.Dir.Join(datadir.LogDir),
 		CacheBytes: min(b.cfg.MemoryBytes/16, logCacheMax),
@@ -50,11 +45,11 @@ func (s *storage) OpenLog() (_ core.Log, err error) {
 		PressureBytes: logBytesMin + b.cfg.TailBytes*3/2,
 		Logger:        b.log.With().Str("component", "wal").Logger(), Registerer: b.registry,
 		Events: wal.Events{
-			OnFatal:      failForGood,
+			OnFatal:      halt,
 			OnPressure:   func(shardID, _ uint64) { n.Checkpointer.Send(checkpointer.Due{ShardID: shardID, Pressed: true}) },
 			OnNoRoom:     n.Dir.Reserve.SpendOnStart,
 			OnDiskState:  func(wal.DiskState) { n.RoomChanged() },
-			OnCorruption: func(shardID, _ uint64, err error) { failForGood(fmt.Errorf("shard %d: %w", shardID, err)) },
+			OnCorruption: func(shardID, _ uint64, err error) { halt(fmt.Errorf("shard %d: %w", shardID, err)) },
 		},
 	})
 	return logStore{s.log}, err
@@ -131,24 +126,51 @@ func (w wire) Post(peer string, f raft.Frame) bool {
 	return w.life.Knows(peer) && w.links.Post(peer, f)
 }
 
-// closeRaft ends Raft and its log. After a storage failure their goroutines wait
-// for ever, and the data directory stays locked: only the end of the process
-// ends them. A full disk is no failure.
+// close ends Raft and its log, as far as they were opened.
+func (s *storage) close() error {
+	switch {
+	case s.raft != nil:
+		return s.raft.Close()
+	case s.log != nil:
+		return s.log.Close()
+	}
+	return nil
+}
+
+// closeRaft is the step of a stop that ends Raft and its log. A full disk is no failure.
 func (b *Broker) closeRaft(context.Context) error {
 	if b.node.Failed() {
 		return errors.New("not stopped after a storage failure")
 	}
-	closed := make(chan error, 1)
-	go func() { closed <- b.storage.raft.Close() }()
-	select {
-	case err := <-closed:
-		if _, full := errors.AsType[*wal.RoomError](err); full {
-			b.log.Warn().Err(err).Msg("stopped on a full disk: what came last could not be written, and nobody was told that it was; all that was acknowledged is there")
-			return nil
-		}
-		return err
-	case <-b.storage.log.Failed():
-		b.storage.broken = true
-		return errors.New("the log has failed, and Raft with it")
+	var err error
+	if !b.finishes(func() { err = b.storage.close() }, nil) {
+		return errors.New("the storage has failed, and Raft with it")
 	}
+	if _, full := errors.AsType[*wal.RoomError](err); full {
+		b.log.Warn().Err(err).Msg("stopped on a full disk: what came last could not be written, and nobody was told that it was; all that was acknowledged is there")
+		return nil
+	}
+	return err
+}
+
+// finishes runs what waits for Raft, and tells if it came to its end before Raft halted or time
+// was up. If not, the data directory must stay locked: only the end of the process ends that work.
+func (b *Broker) finishes(do func(), up <-chan time.Time) bool {
+	select {
+	case <-b.node.Halted():
+		return false
+	default:
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		do()
+	}()
+	select {
+	case <-done:
+		return true
+	case <-b.node.Halted():
+	case <-up:
+	}
+	return false
 }

@@ -101,31 +101,35 @@ func TestNodeWithoutWhatASnapshotBroughtStartsAnew(t *testing.T) {
 	readAll(ctx, t, c.seeds(), acked)
 }
 
-// Goal: a node whose checkpoint is damaged, and that finds no other node, touches nothing, says what
-// is wrong, and goes on once a sound file is put back.
+// Goal: a node whose checkpoint is damaged, and that finds no other node, says what is wrong, leaves
+// the directory alone from then on, and goes on once a sound file is put back, in the same process.
 func TestCheckpointsCanBePutBack(t *testing.T) {
 	t.Parallel()
-	dir, copied := t.TempDir(), t.TempDir()
-	in := func(dir string) func(*broker.Config) { return func(cfg *broker.Config) { cfg.DataDir = dir } }
-	b := startOn(t, vfs.OS(), in(dir))
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
-	require.Zero(t, produceOne(r, "t", 0, records("a")).ErrorCode)
-	closeBroker(t, b)
-	cfg := broker.Config{DataDir: dir}
-	file := newestFile(t, &cfg, "replicas/s[2-9]/r*/checkpoint/*")
-	sound, err := os.ReadFile(file)
-	require.NoError(t, err)
-	harm(t, file)
-	require.ErrorContains(t, startFails(t, cfg), "damaged")
-	// A node that has failed keeps its directory until its process ends.
-	require.NoError(t, os.CopyFS(copied, os.DirFS(dir)))
-	inCopy, err := filepath.Rel(dir, file)
-	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(filepath.Join(copied, inCopy), sound, 0o600))
-	b = startOn(t, vfs.OS(), in(copied))
-	defer closeBroker(t, b)
-	require.NotEmpty(t, fetchOne(dial(t, b), "t", 0, 0, 0).RecordBatches)
+	for name, shard := range map[string]string{"metadata": "s1", "records": "s[2-9]"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cfg := broker.Config{DataDir: t.TempDir()}
+			start := func() *broker.Broker { return startOn(t, vfs.OS(), func(c *broker.Config) { c.DataDir = cfg.DataDir }) }
+			b := start()
+			r := dial(t, b)
+			createTopic(t, r, "t", nil)
+			require.Zero(t, produceOne(r, "t", 0, records("a")).ErrorCode)
+			closeBroker(t, b)
+			file := newestFile(t, &cfg, "replicas/"+shard+"/r*/checkpoint/*")
+			sound, err := os.ReadFile(file)
+			require.NoError(t, err)
+			harm(t, file)
+			disk := vfs.NewFault(vfs.OS())
+			cfg.FS = disk
+			require.ErrorContains(t, startFails(t, cfg), "damaged")
+			late := disk.Inject(vfs.Rule{Ops: vfs.OpMutating})
+			require.NoError(t, os.WriteFile(file, sound, 0o600))
+			b = start()
+			require.NotEmpty(t, fetchOne(dial(t, b), "t", 0, 0, 0).RecordBatches)
+			closeBroker(t, b)
+			require.Zero(t, late.Fired(), "writes of the node that had failed")
+		})
+	}
 }
 
 // Goal: a node forgets that files were missing once they are back: its replica may be moved away

@@ -2,6 +2,16 @@ package planted
 
 var actorBugs = []bug{
 	{
+		name: "a start that has failed leaves Raft and its log at work", file: "actors/broker/broker.go",
+		right: "b.storage.close() //nolint:errcheck // the start's error is reported", wrong: "",
+		test: "TestCheckpointsCanBePutBack",
+	},
+	{
+		name: "a directory is given up while a replica is loaded from it", file: "actors/broker/broker.go",
+		right: "\t\tb.node.AwaitJobs()\n", wrong: "",
+		test: "TestFailedStartKeepsADirectoryInUse",
+	},
+	{
 		name: "the controller undoes what a rebalance has begun", file: "actors/control/controller/actor.go",
 		right: "surplusAfter = 5 * time.Second", wrong: "surplusAfter = 0",
 		test: "TestSurplusLeavesLate",

@@ -319,16 +319,16 @@ func (d *Data) apply(index uint64, cmd []byte) {
 	d.digests.passed(d.index, index, d.machine.Digest())
 	d.machine.Apply(index, cmd, &d.result)
 	if d.result.Outcome == shardfsm.Halted {
-		d.opts.Fatal(fmt.Errorf("shard %d: index %d: %w", d.opts.ShardID, index, d.result.Err))
-		select {} // the process is ending; what it cannot follow must not count as applied
+		// What it cannot follow must not count as applied.
+		Halt(d.opts.Fatal, fmt.Errorf("shard %d: index %d: %w", d.opts.ShardID, index, d.result.Err))
 	}
 	d.index = index
 	d.sinceCkpt += int64(len(cmd))
 	d.store.Lend(index, cmd)
 	for i := range d.result.Items {
 		if err := d.perform(&d.result.Items[i]); err != nil {
-			d.opts.Fatal(fmt.Errorf("shard %d: apply index %d: %w", d.opts.ShardID, index, err))
-			select {} // the process is ending; a lost effect must never be acknowledged
+			// A lost effect must never be acknowledged.
+			Halt(d.opts.Fatal, fmt.Errorf("shard %d: apply index %d: %w", d.opts.ShardID, index, err))
 		}
 	}
 	d.store.Lend(0, nil)
@@ -555,8 +555,7 @@ func (d *Data) Sync() error {
 	d.applied.Store(d.index)
 	d.mu.Unlock()
 	if _, err := d.Checkpoint(context.Background()); err != nil {
-		d.opts.Fatal(err)
-		select {} // the process is ending
+		Halt(d.opts.Fatal, err)
 	}
 	return nil
 }

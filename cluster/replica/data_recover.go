@@ -30,11 +30,11 @@ func (d *Data) RecoverFromSnapshot(r io.Reader, stop <-chan struct{}) error {
 	d.ckptMu.Lock()
 	defer d.ckptMu.Unlock()
 	err := d.recover(r, stop)
-	if err == nil || errors.Is(err, raft.ErrStopped) {
-		return err // after ErrStopped nothing follows but Close
+	if err != nil && !errors.Is(err, raft.ErrStopped) {
+		// Raft must not go on without the state.
+		Halt(d.opts.Fatal, fmt.Errorf("shard %d: recover from a snapshot: %w", d.opts.ShardID, err))
 	}
-	d.opts.Fatal(fmt.Errorf("shard %d: recover from a snapshot: %w", d.opts.ShardID, err))
-	select {} // the process is ending; Raft must not go on without the state
+	return err // after ErrStopped nothing follows but Close
 }
 
 func (d *Data) recover(r io.Reader, stop <-chan struct{}) error {

@@ -203,8 +203,7 @@ func (m *Meta) apply(index uint64, cmd []byte) {
 		return
 	}
 	if r.res.Err != nil {
-		m.opts.Fatal(fmt.Errorf("metadata: index %d: %w", index, r.res.Err))
-		select {} // the process is ending
+		Halt(m.opts.Fatal, fmt.Errorf("metadata: index %d: %w", index, r.res.Err))
 	}
 	m.results = append(m.results, r)
 }

@@ -64,8 +64,7 @@ func (m *Meta) RecoverFromSnapshot(r io.Reader, stop <-chan struct{}) error {
 	if err := stopped(ctx, m.recover(ctx, r)); errors.Is(err, raft.ErrStopped) {
 		return err
 	} else if err != nil {
-		m.opts.Fatal(fmt.Errorf("metadata: recover from a snapshot: %w", err))
-		select {} // the process is ending
+		Halt(m.opts.Fatal, fmt.Errorf("metadata: recover from a snapshot: %w", err))
 	}
 	m.publish()
 	m.opts.Logger.Info().Uint64("index", m.index.Load()).Msg("metadata taken from a snapshot")
@@ -137,8 +136,7 @@ func (m *Meta) Sync() error {
 	index, image, sessions := settled(rec, m.index.Load()), m.machine.Image(), m.sessions.encode()
 	m.mu.Unlock()
 	if err := m.save(index, image, sessions); err != nil {
-		m.opts.Fatal(err)
-		select {} // the process is ending
+		Halt(m.opts.Fatal, err)
 	}
 	m.index.Store(index)
 	return nil

@@ -8,6 +8,7 @@ import (
 
 	"chronik/actors/node/datadir"
 	"chronik/actors/runtime"
+	"chronik/cluster/replica"
 )
 
 // ErrRemoved ends a node that was removed from the cluster. It can be stopped as usual and
@@ -20,12 +21,17 @@ type ending struct {
 	jobs   sync.WaitGroup
 	once   sync.Once
 	failed atomic.Bool
+	halted chan struct{}
+	halt   sync.Once
 }
 
 // Fatal ends the node's service: storage cannot be trusted any more. Nothing is
 // acknowledged after it. While the node stops, the metadata may still bring it shards and
 // partitions, for which there are no actors any more: that is no failure.
 func (n *Node) Fatal(err error) {
+	if _, halts := errors.AsType[*replica.HaltError](err); halts {
+		defer n.end.halt.Do(func() { close(n.end.halted) })
+	}
 	if errors.Is(err, runtime.ErrShutdown) {
 		return
 	}
@@ -41,6 +47,9 @@ func (n *Node) Fatal(err error) {
 
 // Failed tells if its storage has failed.
 func (n *Node) Failed() bool { return n.end.failed.Load() }
+
+// Halted is closed when a failure has halted Raft: who waits for that waits for ever.
+func (n *Node) Halted() <-chan struct{} { return n.end.halted }
 
 // End ends the node for a reason that is not its storage.
 func (n *Node) End(err error) {
@@ -64,6 +73,15 @@ func (n *Node) Go(name string, job func()) {
 		job()
 	})
 }
+
+// awaited is work whose jobs are those of [Node.Go].
+type awaited struct {
+	runtime.Work
+	n *Node
+}
+
+// Go implements runtime.Work.
+func (w awaited) Go(name string, job func()) { w.n.Go(name, job) }
 
 // Cease begins a stop: the node is not ready any more, and its jobs end.
 func (n *Node) Cease() {

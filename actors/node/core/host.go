@@ -38,7 +38,7 @@ func (n *Node) Host() error {
 		return err
 	}
 	ref, err := n.System.Spawn(runtime.Props{Name: "replicas", New: replicas.Producer(replicas.Options{
-		NodeID: n.ID(), System: n.System, Table: &n.Table, Meta: n.Metadata.ref.Load(), Fatal: n.Fatal, Work: n.Work,
+		NodeID: n.ID(), System: n.System, Table: &n.Table, Meta: n.Metadata.ref.Load(), Fatal: n.Fatal, Work: awaited{n.Work, n},
 		NewReplica: n.newReplica, Queue: queue, Full: n.lacksRoom,
 		OnPartition: func(t *metafsm.Topic, h *partition.Handle, gone bool) {
 			n.Groups.PartitionChanged(t, h, gone)

@@ -78,6 +78,7 @@ type Node struct {
 func New(ports Ports, self Self, opts *Options) *Node {
 	n := &Node{Ports: ports, Self: self, Options: opts, methods: make(map[string]method)}
 	n.Living, n.end.cease = context.WithCancel(context.Background())
+	n.end.halted = make(chan struct{})
 	n.links.up, n.links.lost = make(map[string]bool), make(map[string]time.Time)
 	n.handleCalls()
 	return n

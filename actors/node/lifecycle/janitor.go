@@ -35,7 +35,7 @@ func (l *Life) removeNowOrLater(remove func() error) {
 		return
 	}
 	l.Logger.Warn().Err(err).Msg("what a removed replica has left cannot be removed now, trying again each minute")
-	l.Work.Go("janitor", func() {
+	l.Go("janitor", func() {
 		for err != nil {
 			if l.Pause(l.Living, cmp.Or(l.opts.GarbagePause, time.Minute)) != nil {
 				return

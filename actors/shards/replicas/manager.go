@@ -65,7 +65,7 @@ type Options struct {
 	OnTopicsDeleted func(names []string)
 	// Fatal ends the node.
 	Fatal func(error)
-	// Work runs what may block; nil means goroutines.
+	// Work runs what may block; nil means goroutines. It writes to the disk, so the node waits for it.
 	Work runtime.Work
 }
 

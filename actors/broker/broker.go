@@ -3,8 +3,10 @@ package broker
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -88,7 +90,7 @@ func startOnce(ctx context.Context, cfg Config) (*Broker, error) {
 	defer b.giveUp(nil)
 	b.openSeams()
 	b.node = node.New(b.ports(), b.settings())
-	if err := b.start(ctx); err != nil {
+	if err := b.startUnlessHalted(ctx); err != nil {
 		err = b.startError(err)
 		b.abandon()
 		return nil, err
@@ -96,15 +98,37 @@ func startOnce(ctx context.Context, cfg Config) (*Broker, error) {
 	return b, nil
 }
 
+// haltGrace is how long a start has to give up after Raft has halted. It needs a moment, unless
+// it waits for Raft itself.
+const haltGrace = 2 * time.Second
+
+// startUnlessHalted returns even if a failure halts Raft in the middle of a call of the start.
+func (b *Broker) startUnlessHalted(ctx context.Context) error {
+	started := make(chan error, 1)
+	go func() { started <- b.start(ctx) }()
+	select {
+	case err := <-started:
+		return err
+	case <-b.node.Halted():
+	}
+	select {
+	case err := <-started:
+		return err
+	case <-time.After(haltGrace):
+		return errHalted
+	}
+}
+
 // startError returns what made a start fail: what the node was ended for comes
 // before what that broke elsewhere.
 func (b *Broker) startError(err error) error {
+	failed := false
 	select {
 	case err = <-b.fatal:
+		failed = b.node.Failed() && !IsNewer(err)
 	default:
-		return err
 	}
-	if b.node.Failed() && !IsNewer(err) {
+	if failed || errors.Is(err, syscall.EIO) {
 		return &StorageError{Err: err}
 	}
 	return err

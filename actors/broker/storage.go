@@ -34,10 +34,12 @@ type storage struct {
 // ReadMark implements lifecycle.Storage.
 func (*storage) ReadMark(fsys vfs.FS, dir string) (wal.Mark, error) { return wal.ReadMark(fsys, dir) }
 
+// halt ends the node and never returns, so that the log lets go of none of Raft's workers.
+func (s *storage) halt(err error) { replica.Halt(s.b.node.Fatal, err) }
+
 // OpenLog implements lifecycle.Storage.
 func (s *storage) OpenLog() (_ core.Log, err error) {
 	b, n := s.b, s.b.node
-	halt := func(err error) { replica.Halt(n.Fatal, err) } // the log lets go of none of Raft's workers
 	s.log, err = wal.Open(wal.Options{
 		FS: b.cfg.FS, Dir: n.Dir.Join(datadir.LogDir),
 		CacheBytes: min(b.cfg.MemoryBytes/16, logCacheMax),
@@ -45,11 +47,11 @@ func (s *storage) OpenLog() (_ core.Log, err error) {
 		PressureBytes: logBytesMin + b.cfg.TailBytes*3/2,
 		Logger:        b.log.With().Str("component", "wal").Logger(), Registerer: b.registry,
 		Events: wal.Events{
-			OnFatal:      halt,
+			OnFatal:      s.halt,
 			OnPressure:   func(shardID, _ uint64) { n.Checkpointer.Send(checkpointer.Due{ShardID: shardID, Pressed: true}) },
 			OnNoRoom:     n.Dir.Reserve.SpendOnStart,
 			OnDiskState:  func(wal.DiskState) { n.RoomChanged() },
-			OnCorruption: func(shardID, _ uint64, err error) { halt(fmt.Errorf("shard %d: %w", shardID, err)) },
+			OnCorruption: func(shardID, _ uint64, err error) { s.halt(fmt.Errorf("shard %d: %w", shardID, err)) },
 		},
 	})
 	return logStore{s.log}, err
@@ -62,7 +64,7 @@ func (s *storage) OpenRaft(promises []raft.Promise) (_ core.Raft, err error) {
 	deployment.Write([]byte(n.ClusterID()))
 	s.raft, err = raft.Open(raft.Options{
 		Dir: n.Dir.Join(datadir.RaftDir), FS: b.cfg.FS, NodeName: n.Name, DeploymentID: max(deployment.Sum64(), 1), Log: s.log,
-		OnLeader: n.LeaderChanged, OnRemoved: n.ReplicaRemoved, DiskFull: n.DiskFull, OnRoom: n.RoomChanged, OnForgotten: n.Life.ReplicaForgot, Promises: promises,
+		OnLeader: n.LeaderChanged, OnRemoved: n.ReplicaRemoved, DiskFull: n.DiskFull, OnRoom: n.RoomChanged, OnForgotten: n.Life.ReplicaForgot, OnHalt: s.halt, Promises: promises,
 		Wire: wire{b.net.links.Load(), n.Life}, ForwardProposals: func(shardID uint64) bool { return shardID == MetaShard },
 		CatchUp: raft.CatchUp{SnapshotBytesPerSecond: b.cfg.SnapshotBytesPerSecond, RetainBytes: b.cfg.RetainLogBytes},
 		Logger:  b.log, Registerer: b.registry,
@@ -137,6 +139,8 @@ func (s *storage) close() error {
 	return nil
 }
 
+var errHalted = errors.New("the storage has failed, and Raft with it")
+
 // closeRaft is the step of a stop that ends Raft and its log. A full disk is no failure.
 func (b *Broker) closeRaft(context.Context) error {
 	if b.node.Failed() {
@@ -144,7 +148,7 @@ func (b *Broker) closeRaft(context.Context) error {
 	}
 	var err error
 	if !b.finishes(func() { err = b.storage.close() }, nil) {
-		return errors.New("the storage has failed, and Raft with it")
+		return errHalted
 	}
 	if _, full := errors.AsType[*wal.RoomError](err); full {
 		b.log.Warn().Err(err).Msg("stopped on a full disk: what came last could not be written, and nobody was told that it was; all that was acknowledged is there")

@@ -75,7 +75,7 @@ func (l *pacedLog) IterateEntries(ents []pb.Entry, size, shardID, replicaID, low
 	before := len(ents)
 	ents, after, err := l.LogStore.IterateEntries(ents, size, shardID, replicaID, low, high, limit)
 	if err != nil {
-		return nil, 0, err
+		return nil, 0, l.host.fromDisk(err)
 	}
 	if paced {
 		l.host.pace.spend(after - size)

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	sm "github.com/lni/dragonboat/v4/statemachine"
@@ -32,8 +31,7 @@ func removeUnused(opts *Options) error {
 // files, snapshot records and snapshots that are being received on it.
 type dragonFS struct {
 	inner vfs.FS
-	full  *atomic.Pointer[error] // why the last snapshot record was given up, see unlessFull
-	done  <-chan struct{}        // closed when the host ends
+	host  *Host
 }
 
 var _ lvfs.FS = dragonFS{}
@@ -58,13 +56,13 @@ const (
 )
 
 // try does something to a file, again and again if that is what room is waited for. A host
-// that ends meanwhile takes the process along, and the next start goes on with it.
+// that ends meanwhile halts, and the next start goes on with it.
 func (d dragonFS) try(name string, do func() error) error {
 	err := do()
 	for vfs.IsFull(err) && strings.HasSuffix(name, shrunkSuffix) {
 		select {
-		case <-d.done:
-			return err
+		case <-d.host.ctx.Done():
+			return d.host.fromDisk(err)
 		case <-time.After(roomPause):
 			err = do()
 		}
@@ -80,7 +78,7 @@ const removedMark = "DELETED.dragonboat"
 // starts another one under its id (R20).
 func (d dragonFS) mark(name string, f vfs.File, err error) (lvfs.File, error) {
 	if vfs.IsFull(err) {
-		return &unmarked{dragonDir{fs: d.inner, name: filepath.Dir(name)}}, nil
+		return &unmarked{dragonDir{fs: d, name: filepath.Dir(name)}}, nil
 	}
 	file, err := d.wrap(f, err)
 	if err != nil {
@@ -130,18 +128,18 @@ const recordDir = ".generating"
 // reason to give it up: it panics over other errors. The log is cut another time then.
 func (d dragonFS) unlessFull(name string, err error) error {
 	if vfs.IsFull(err) && strings.Contains(name, recordDir) {
-		d.full.Store(&err)
+		d.host.noRecord.Store(&err)
 		return fmt.Errorf("%w: %s", sm.ErrSnapshotAborted, err.Error())
 	}
-	return err
+	return d.host.fromDisk(err)
 }
 
 func (d dragonFS) Open(name string, _ ...lvfs.OpenOption) (lvfs.File, error) {
-	info, err := d.inner.Stat(name)
+	info, err := d.Stat(name)
 	if err != nil {
 		return nil, err
 	}
-	if info.IsDir {
+	if info.IsDir() {
 		return d.OpenDir(name)
 	}
 	f, err := d.inner.Open(name)
@@ -149,14 +147,14 @@ func (d dragonFS) Open(name string, _ ...lvfs.OpenOption) (lvfs.File, error) {
 }
 
 func (d dragonFS) OpenDir(name string) (lvfs.File, error) {
-	info, err := d.inner.Stat(name)
+	info, err := d.Stat(name)
 	if err != nil {
 		return nil, err
 	}
-	if !info.IsDir {
+	if !info.IsDir() {
 		return nil, fmt.Errorf("open %s: not a directory", name)
 	}
-	return &dragonDir{fs: d.inner, name: name}, nil
+	return &dragonDir{fs: d, name: name}, nil
 }
 
 func (d dragonFS) OpenForAppend(name string) (lvfs.File, error) {
@@ -176,8 +174,8 @@ func (d dragonFS) OpenForAppend(name string) (lvfs.File, error) {
 }
 
 func (d dragonFS) Link(string, string) error   { return errors.ErrUnsupported }
-func (d dragonFS) Remove(name string) error    { return d.inner.Remove(name) }
-func (d dragonFS) RemoveAll(name string) error { return d.inner.RemoveAll(name) }
+func (d dragonFS) Remove(name string) error    { return d.host.fromDisk(d.inner.Remove(name)) }
+func (d dragonFS) RemoveAll(name string) error { return d.host.fromDisk(d.inner.RemoveAll(name)) }
 func (d dragonFS) Rename(oldname, newname string) error {
 	return d.unlessFull(oldname, d.inner.Rename(oldname, newname))
 }
@@ -196,12 +194,15 @@ func (d dragonFS) MkdirAll(dir string, _ os.FileMode) error {
 
 func (d dragonFS) Lock(name string) (io.Closer, error) { return d.inner.Lock(name) }
 
-func (d dragonFS) List(dir string) ([]string, error) { return d.inner.List(dir) }
+func (d dragonFS) List(dir string) ([]string, error) {
+	names, err := d.inner.List(dir)
+	return names, d.host.fromDisk(err)
+}
 
 func (d dragonFS) Stat(name string) (os.FileInfo, error) {
 	info, err := d.inner.Stat(name)
 	if err != nil {
-		return nil, err
+		return nil, d.host.fromDisk(err)
 	}
 	return fileInfo{info}, nil
 }
@@ -259,7 +260,7 @@ func (f *dragonFile) Close() error {
 
 func (d dragonFS) wrap(f vfs.File, err error) (lvfs.File, error) {
 	if err != nil {
-		return nil, err
+		return nil, d.host.fromDisk(err)
 	}
 	return &dragonFile{File: f, fs: d}, nil
 }
@@ -270,7 +271,7 @@ func (f *dragonFile) Read(p []byte) (int, error) {
 	if n > 0 && errors.Is(err, io.EOF) {
 		err = nil
 	}
-	return n, err
+	return n, f.fs.host.fromDisk(err)
 }
 
 // WriteAt, Sync and Write wait for room, or give up a snapshot record.
@@ -312,18 +313,18 @@ func (f *dragonFile) Seek(offset int64, whence int) (int64, error) {
 func (f *dragonFile) Stat() (os.FileInfo, error) {
 	size, err := f.Size()
 	if err != nil {
-		return nil, err
+		return nil, f.fs.host.fromDisk(err)
 	}
 	return fileInfo{vfs.FileInfo{Name: filepath.Base(f.Name()), Size: size}}, nil
 }
 
 // dragonDir is an open directory: it can be synced and described.
 type dragonDir struct {
-	fs   vfs.FS
+	fs   dragonFS
 	name string
 }
 
-func (d *dragonDir) Sync() error  { return d.fs.SyncDir(d.name) }
+func (d *dragonDir) Sync() error  { return d.fs.host.fromDisk(d.fs.inner.SyncDir(d.name)) }
 func (d *dragonDir) Close() error { return nil }
 func (d *dragonDir) Stat() (os.FileInfo, error) {
 	return fileInfo{vfs.FileInfo{Name: filepath.Base(d.name), IsDir: true}}, nil

@@ -77,6 +77,9 @@ func Open(opts Options) (*Host, error) {
 	}
 	h.watchSaves()
 	nh, err := dragonboat.NewNodeHost(h.config())
+	if nh == nil && err == nil { // it has swallowed a panic of its own
+		err = errors.New("it cannot be opened, the log says why")
+	}
 	if err != nil {
 		h.cancel()
 		return nil, fmt.Errorf("raft directory %s: %w", opts.Dir, err)
@@ -97,7 +100,7 @@ func (h *Host) config() config.NodeHostConfig {
 		Expert: config.ExpertConfig{
 			LogDBFactory:     (&pacedLog{LogStore: h.opts.Log, host: h}).Factory(),
 			TransportFactory: h.transport,
-			FS:               dragonFS{h.opts.FS, &h.noRecord, h.ctx.Done()},
+			FS:               dragonFS{h.opts.FS, h},
 			LogDB:            config.LogDBConfig{Shards: logShards},
 			Engine: config.EngineConfig{
 				ExecShards:     execShards,

@@ -66,6 +66,9 @@ func (b *bridge) Errorf(format string, args ...any) { b.event(zerolog.ErrorLevel
 
 // Panicf must not return: Dragonboat relies on it to stop.
 func (b *bridge) Panicf(format string, args ...any) {
+	if b.pkg != "transport" { // see takeChunk
+		haltFor(args)
+	}
 	b.event(zerolog.ErrorLevel, format, args)
 	panic("dragonboat: " + b.pkg + ": " + fmt.Sprintf(format, args...))
 }

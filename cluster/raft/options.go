@@ -87,6 +87,9 @@ type Options struct {
 	// OnRoom is called when [Host.LacksRoom] has changed for some shard. The call must not
 	// wait. nil means that nobody wants to know.
 	OnRoom func()
+	// OnHalt is called with an error of the disk after which Dragonboat cannot go on. If it
+	// returns, or is nil, Dragonboat panics.
+	OnHalt func(error)
 	// Logger receives Dragonboat's log lines.
 	Logger zerolog.Logger
 	// Registerer receives the metrics; nil means none.

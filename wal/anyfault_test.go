@@ -98,6 +98,9 @@ func breakOnce(t *testing.T, rule vfs.Rule, seed uint64, what string) (ended err
 	opts.OnFatal = f.on
 	s := mustOpen(t, opts)
 	injected := fault.Inject(rule)
+	if rule.Ops == vfs.OpDiskUsage && rule.Nth == 1 {
+		<-injected.Reached() // no call waits for that look, and the history may be over before it
+	}
 	m, rng := newModel(), rand.New(rand.NewPCG(seed, 3))
 	var underWay []func(*model)
 	for range 100 {

@@ -73,6 +73,9 @@ type subject struct {
 	conn    *Conn
 	reached chan *Conn    // told when the handler has request 2
 	release chan struct{} // closed when request 2 may be answered
+	// silent tells that the client sends no more. A socket that is closed with unread bytes is
+	// reset, and what it has yet to send of a long answer is thrown away.
+	silent bool
 }
 
 // Serve implements Handler.
@@ -120,7 +123,11 @@ func (x *subject) reach(t *testing.T, state string) {
 }
 
 // send sends bytes, which the node may not want any more.
-func (x *subject) send(b []byte) { _, _ = x.nc.Write(b) }
+func (x *subject) send(b []byte) {
+	if !x.silent {
+		_, _ = x.nc.Write(b)
+	}
+}
 
 func (x *subject) meet(state, event string) {
 	switch event {
@@ -135,7 +142,11 @@ func (x *subject) meet(state, event string) {
 		}
 		time.Sleep(20 * time.Millisecond) // much more than there is for the rest of a request in this column
 	case "client sends nonsense":
+		if state == "receiving" {
+			x.send([]byte("ody"))
+		}
 		x.send([]byte{0xff, 0xff, 0xff, 0xff})
+		x.silent = true
 	case "client leaves":
 		x.nc.Close()
 	case "node gives up on it":

@@ -46,6 +46,7 @@ const (
 	KindAdvanceMove
 	KindCancelMove
 	KindPreferReplica
+	KindRestartMove
 	KindCordonBroker    Kind = 40
 	KindLabelBroker     Kind = 41
 	KindSetBrokerConfig Kind = 42
@@ -100,6 +101,8 @@ func newCommand(k Kind) Command {
 		return &AdvanceMove{}
 	case KindCancelMove:
 		return &CancelMove{}
+	case KindRestartMove:
+		return &RestartMove{}
 	case KindPreferReplica:
 		return &PreferReplica{}
 	case KindCordonBroker:
@@ -125,7 +128,8 @@ const (
 	// new field or any other change of what Apply does belongs to the next number, until a
 	// release has it. Level 2 brings the epochs of new partitions (epochs.go), labels
 	// and configurations of brokers, users, ACLs, and topics without a cleanup policy.
-	MaxLevel uint32 = 2
+	// Level 3 adds [RestartMove].
+	MaxLevel uint32 = 3
 	// MaxCommandBytes bounds an encoded command. The largest legitimate one
 	// creates a topic with MaxPartitions partitions.
 	MaxCommandBytes = 4 << 20

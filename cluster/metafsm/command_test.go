@@ -49,6 +49,7 @@ func samples() []Command {
 		&BeginMove{Partition: 1, To: 2, EpochBase: 3},
 		&AdvanceMove{Partition: 1, Done: true, EpochBase: 3, NewID: 2},
 		&CancelMove{Partition: 1, NewID: 2},
+		&RestartMove{Partition: 1, NewID: 2},
 		&PreferReplica{Shard: 3, ReplicaID: 2},
 	}
 }

@@ -134,6 +134,32 @@ func (c *CancelMove) apply(d *draft) Result {
 	return Result{Move: m}
 }
 
+// RestartMoveLevel is the feature level that [RestartMove] needs.
+const RestartMoveLevel = 3
+
+// RestartMove replaces a move by one to the same shard under a new id, in one step. The new
+// shard discards what it has imported and copies the partition again (R24). NewID identifies
+// the move to replace.
+type RestartMove struct {
+	Partition uint64
+	NewID     uint64
+}
+
+func (c *RestartMove) kind() Kind { return KindRestartMove }
+
+func (c *RestartMove) level() uint32 { return RestartMoveLevel }
+
+func (c *RestartMove) fields(x *codec) { x.u64(&c.Partition); x.u64(&c.NewID) }
+
+func (c *RestartMove) apply(d *draft) Result {
+	m := d.image.Move(c.Partition)
+	if m == nil || c.NewID != m.NewID {
+		return refuse(kerr.NoReassignmentInProgress, "partition %d is not moving to become %d", c.Partition, c.NewID)
+	}
+	d.endMove(m)
+	return (&BeginMove{Partition: m.Partition, To: m.To, EpochBase: m.EpochBase}).apply(d)
+}
+
 // endMove drops a move and leaves the id it had reserved to the new shard to
 // close, which may have opened it already.
 func (d *draft) endMove(m *Move) {

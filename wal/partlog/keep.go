@@ -173,8 +173,8 @@ func (k *keeper) run(v *View, i int, end int64) *keptRun {
 	for ; i < len(v.tail) && v.entryEnd(i) <= end; i++ {
 		e := &v.tail[i]
 		b := batch.Batch(e.bytes())
-		if r.firstTs == noTimestamp {
-			r.firstTs = e.maxTs
+		if r.firstTs < 0 {
+			r.firstTs = max(e.maxTs, noTimestamp)
 		}
 		if roll.ended(&r.x, r.firstTs, b) {
 			break

@@ -90,7 +90,7 @@ type Rolling struct {
 	Bytes int64 // segment.bytes; 0, or more than Options.SegmentBytes: that
 	// Millis is how much later than the segment's first batch a batch may be,
 	// by their timestamps in ms, to be written to the same segment
-	// (segment.ms). 0 sets no limit.
+	// (segment.ms). Without timestamps the time of writing counts. 0 sets no limit.
 	Millis int64
 }
 

@@ -1,7 +1,5 @@
 package partlog
 
-import "chronik/wal/vfs"
-
 // RetentionStart returns the log start offset that retention allows at time
 // nowMs: segments whose largest timestamp is older than retentionMs go
 // (retention.ms), and then the oldest ones without which at least
@@ -59,39 +57,18 @@ type run struct {
 	seg        int
 }
 
-// expired tells if all of a run is older than the given time. Time 0 is none: markers bear it in a
-// shard that has yet to learn the time.
+// expired reports whether all of a run is older than the given time.
 func (v *View) expired(files *layout, x run, before int64) bool {
-	var maxTs int64
-	if x.bytes == 0 {
+	var ts int64
+	switch {
+	case x.bytes == 0:
 		return true // everything in it was compacted away
+	case x.seg >= 0:
+		ts = v.segmentTime(files, x.seg)
+	default:
+		ts = v.chainTime(files.spill)
 	}
-	if x.seg >= 0 {
-		if maxTs = v.segmentMaxTs(files, x.seg); maxTs == noTimestamp || maxTs == 0 {
-			maxTs = v.log.written(&files.segs[x.seg])
-		}
-	} else {
-		maxTs = joinExtents(files.spill).maxTs
-	}
-	return maxTs > 0 && maxTs < before
-}
-
-// written returns when a segment was written last, or unknownTs.
-func (l *Log) written(seg *segment) int64 {
-	s := l.store
-	e, err := s.opts.Files.acquire(s, l.segmentKey(seg))
-	if err != nil {
-		return unknownTs
-	}
-	defer s.opts.Files.release(e)
-	f := e.f
-	if kept, ok := f.(*keptFile); ok {
-		f = kept.File
-	}
-	if ms := vfs.Modified(f); ms > 0 {
-		return ms
-	}
-	return unknownTs
+	return hasTime(ts) && ts < before
 }
 
 // segmentMaxTs returns the largest timestamp in a segment, or unknownTs. That

@@ -148,7 +148,7 @@ func TestSegmentMsEndsMergedChains(t *testing.T) {
 		mustAppend(t, s.Log(1), m, batch.AppendFiller(nil, 0, 9, 0), 0)
 		mustFlush(t, s)
 		for i := range 100 {
-			mustAppend(t, s.Log(1), m, testBatch(t, 1, 10, int64(i)*10, 's'), 0)
+			mustAppend(t, s.Log(1), m, testBatch(t, 1, 10, 1000+int64(i)*10, 's'), 0)
 			mustFlush(t, s)
 			if i%restartEvery == restartEvery-1 {
 				s.Close()

@@ -12,8 +12,9 @@ import (
 const pieceBytes = 1 << 20
 
 // writeSome writes a piece of a partition's dirty batches below upTo: to its
-// segments if there is enough of them or some have become old, else to the
-// spill buffer. It returns the bytes it wrote and if it must be called again.
+// segments if there is enough of them, some have become old or they lack timestamps
+// (age.go), else to the spill buffer. It returns the bytes it wrote and whether it must
+// be called again.
 // start is a log start offset that the next durable checkpoint is sure to
 // hold: batches below it are not written. Writer lock held; the caller flushes
 // the spill buffer.
@@ -40,7 +41,7 @@ func (s *Store) writeSome(l *Log, upTo, start int64, avoidSegments bool) (n int6
 		return 0, false, nil
 	}
 	total := v.dirtyBytes(upTo) + extentBytes(v.files.spill)
-	if (total >= int64(s.opts.SpillBytes) || s.isOld(l, v)) && !spills {
+	if (total >= int64(s.opts.SpillBytes) || v.endsUntimed() || s.isOld(l, v)) && !spills {
 		n, err = s.writeSegmentPiece(l, v, upTo, true)
 		if isCorruption(err) == nil {
 			return n, err == nil, err
@@ -243,6 +244,7 @@ type segmentWriter struct {
 	x       segIndex // with the batches in pending
 	pending [][]byte
 	touched []fileKey
+	stale   bool // the reopened segment takes no more batches, see outlived
 }
 
 // appendSegments writes bufs, each of whole batches, behind segs and returns
@@ -275,7 +277,7 @@ func (s *Store) appendSegments(l *Log, segs []segment, bufs [][]byte) (out []seg
 	}
 	switch {
 	case reopened:
-		segs = segs[:len(segs)-1]
+		segs, w.stale = segs[:len(segs)-1], w.outlived(bufs[0])
 	case len(segs) > 0:
 		segs[len(segs)-1].sealed = true
 	}
@@ -285,7 +287,7 @@ func (s *Store) appendSegments(l *Log, segs []segment, bufs [][]byte) (out []seg
 			if err != nil {
 				return nil, &CorruptionError{Path: s.partitionDir(l.id), Offset: base, Err: errBadHeader}
 			}
-			if w.e == nil || b.BaseOffset() != w.x.end || w.roll.ended(&w.x, w.seg.firstTs, b) {
+			if w.e == nil || w.stale || b.BaseOffset() != w.x.end || w.roll.ended(&w.x, w.seg.firstTs, b) {
 				if w.e != nil {
 					if err := w.seal(); err != nil {
 						return nil, err
@@ -296,8 +298,8 @@ func (s *Store) appendSegments(l *Log, segs []segment, bufs [][]byte) (out []seg
 					return nil, err
 				}
 			}
-			if w.seg.firstTs == noTimestamp {
-				w.seg.firstTs = b.MaxTimestamp()
+			if w.seg.firstTs < 0 {
+				w.seg.firstTs = max(b.MaxTimestamp(), noTimestamp)
 			}
 			w.x.add(b)
 			w.pending = append(w.pending, buf[:len(b)]) // keeps its capacity, see joinNeighbours
@@ -365,6 +367,7 @@ func (w *segmentWriter) create(base int64, first bool) error {
 	w.x = *newSegIndex(base, s.opts.IndexIntervalBytes)
 	w.x.diskExcess = true
 	w.seg = segment{base: base, end: base, maxTs: noTimestamp, firstTs: noTimestamp}
+	w.stale = false
 	return nil
 }
 

@@ -242,8 +242,8 @@ func (s *Store) spillVictims() []*spillFile {
 	return victims
 }
 
-// moveChain rewrites the whole spill chain of a partition: a larger one into
-// the segments, a smaller one into the spill file that is being written.
+// moveChain rewrites the whole spill chain of a partition: a larger one, or one without
+// timestamps (age.go), into the segments, any other into the spill file that is being written.
 // Chains that do not touch victim stay, and so do those that cannot be read now.
 // Writer lock held.
 func (s *Store) moveChain(l *Log, victim *spillFile) (wrote int64, err error) {
@@ -259,7 +259,7 @@ func (s *Store) moveChain(l *Log, victim *spillFile) (wrote int64, err error) {
 	if !slices.ContainsFunc(files.spill, touches) {
 		return 0, nil
 	}
-	if extentBytes(files.spill)*4 >= int64(s.opts.SpillBytes) {
+	if extentBytes(files.spill)*4 >= int64(s.opts.SpillBytes) || !hasTime(joinExtents(files.spill).maxTs) {
 		wrote, err = s.writeSegmentPiece(l, l.view.Load(), v.fileEnd, false)
 		return wrote, unlessDamage(err)
 	}

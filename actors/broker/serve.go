@@ -21,7 +21,8 @@ import (
 func (b *Broker) serveAdmin() {
 	x := b.node.Examiner
 	b.servers.admin = admin.New(admin.Options{
-		Ready: x.NotReady, Degraded: b.degraded, Health: x.Unhealthy, Gatherer: b.registry, Cluster: x.Cluster, Diagnosis: x.Diagnosis, Overview: x.Overview,
+		Ready: x.NotReady, Serving: x.NotServing, Degraded: b.degraded, Health: x.Unhealthy,
+		Gatherer: b.registry, Cluster: x.Cluster, Diagnosis: x.Diagnosis, Overview: x.Overview,
 		Change: b.node.Change, Chaos: b.chaosAgent, Topics: b.node.Keeper.Topics, Compare: b.node.Keeper.Compare,
 		Invite: b.invite, Names: b.ownNames(), Access: b.adminAccess(), ConnsMax: adminConnsMax(maxOpenFiles()),
 	}, b.servers.adminLn)

@@ -45,6 +45,7 @@ func New(ports core.Ports, s Settings) *Node {
 	n.Node = core.New(ports, s.Self, o)
 	s.Life.Host = n.host
 	n.Life, n.Keeper, n.Examiner = lifecycle.New(n.Node, s.Life), integrity.New(n.Node, s.Integrity), examiner.New(n.Node, s.Facts)
+	n.Examiner.Predecessor = n.Life.Predecessor
 	changes.Handle(n.Node)
 	o.Hooks = core.Hooks{
 		MayBegin: n.Life.MayBegin, EndsFor: n.Life.StartsAnewFor, Remove: n.Life.Remove,
@@ -77,7 +78,7 @@ func (n *Node) host() error {
 	return n.Host()
 }
 
-// Serve makes a node ready whose clients can connect.
+// Serve marks the node as serving, once its clients can connect. It does not wait for the catch-up.
 func (n *Node) Serve() {
 	n.Examiner.Start()
 	n.Go("reserve", n.Dir.Reserve.Hold)

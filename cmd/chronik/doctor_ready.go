@@ -21,14 +21,17 @@ func newDoctorReady() *cobra.Command {
 	var f adminFlags
 	var wait time.Duration
 	cmd := &cobra.Command{
-		Use: "ready", Short: "Ask a node if it serves Kafka clients",
-		Long: `Ask a node if it serves Kafka clients, as health checks and scripts do. The exit code
-is 0 if it does, and 1 if it does not or does not answer; the error says why.
+		Use: "ready", Short: "Check that a node serves Kafka clients and has caught up",
+		Long: `Check that a node is ready: it serves Kafka clients, has caught up since its start,
+and votes in every shard where it is meant to. In a rolling restart, wait for this
+before you stop the next node. The exit code is 0 if the node is ready, and 1 if it is
+not or does not respond; the error says why.
 
 --json prints what the node serves at /ready: an object with ready, reasons and
 degraded (what does not work meanwhile).`,
 		Example: `  chronik doctor ready
-  chronik doctor ready --wait 1m && chronik topic create orders`,
+  chronik doctor ready --wait 1m && chronik topic create orders
+  systemctl restart chronik && chronik doctor ready --wait 1h`,
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			addr, err := f.address()
@@ -46,14 +49,14 @@ degraded (what does not work meanwhile).`,
 					return errors.Join(printJSON(cmd.OutOrStdout(), r), err)
 				}
 				if err == nil {
-					text.Fprintf(cmd.OutOrStdout(), "the node at %s serves Kafka clients\n", addr)
+					text.Fprintf(cmd.OutOrStdout(), "the node at %s serves Kafka clients and has caught up\n", addr)
 				}
 				return err
 			}
 		},
 	}
 	f.add(cmd, "print the answer as JSON")
-	cmd.Flags().DurationVar(&wait, "wait", 0, "ask again for so long until it does")
+	cmd.Flags().DurationVar(&wait, "wait", 0, "wait up to this long for the node to become ready")
 	return cmd
 }
 
@@ -80,7 +83,7 @@ func askReady(ctx context.Context, addr string) (*readiness, error) {
 		return nil, fmt.Errorf("%s answers %s: is it the admin address of a chronik node?", addr, resp.Status)
 	}
 	if !r.Ready {
-		return r, fmt.Errorf("the node at %s does not serve Kafka clients: %s", addr, strings.Join(r.Reasons, "; "))
+		return r, fmt.Errorf("the node at %s is not ready: %s", addr, strings.Join(r.Reasons, "; "))
 	}
 	return r, nil
 }

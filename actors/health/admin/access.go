@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// Access says who may use the admin address. Whatever it says, /ready and /health answer to
-// all, also without encryption: they tell nothing of value, and load balancers ask them.
+// Access controls who may use the admin API. The probes /ready, /serving and /health are always
+// open, also without TLS: they reveal nothing sensitive, and load balancers need them.
 type Access struct {
 	// TLS encrypts; nil: nothing is.
 	TLS *tls.Config
@@ -29,8 +29,10 @@ type Access struct {
 // user exists.
 var ErrLogin = errors.New("a user's name and password are needed here, or a certificate")
 
-// isOpen tells if a request is answered to all.
-func isOpen(r *http.Request) bool { return r.URL.Path == "/ready" || r.URL.Path == "/health" }
+// isOpen reports whether a request is a probe, which needs no credentials.
+func isOpen(r *http.Request) bool {
+	return r.URL.Path == "/ready" || r.URL.Path == "/serving" || r.URL.Path == "/health"
+}
 
 // checked lets those requests pass that may.
 func (a *Access) checked(next http.Handler) http.Handler {

@@ -17,9 +17,11 @@ import (
 
 // Options configure a [Server].
 type Options struct {
-	// Ready returns why the node is not ready to serve Kafka clients, empty
-	// if it is.
+	// Ready returns why the node is not ready, empty if it serves Kafka clients
+	// and has caught up.
 	Ready func() []string
+	// Serving returns why the node does not serve Kafka clients, empty if it does.
+	Serving func() []string
 	// Degraded returns what does not work although the node serves clients;
 	// nil means nothing ever.
 	Degraded func() []string
@@ -62,8 +64,9 @@ type Server struct {
 
 // New creates a server for an open listener.
 //
-//	GET /ready    200 if Kafka clients are served, 503 with the reasons if not;
-//	              "degraded" names what does not work meanwhile
+//	GET /ready    200 if the node serves and has caught up, 503 with the reasons
+//	              if not; "degraded" names what does not work meanwhile
+//	GET /serving  the same without the catch-up: 200 if Kafka clients are served
 //	GET /health   200 if the process works, 503 with what is wrong if not
 //	GET /metrics  Prometheus text format
 //	GET /api/v1/cluster           the cluster as JSON, see Cluster
@@ -82,7 +85,7 @@ type Server struct {
 //
 // A node that does not let itself be broken answers those of chaos with 403.
 //
-// Apart from the first two, requests may need credentials, see Access. A refused one is answered
+// Apart from the first three, requests may need credentials, see Access. A refused one is answered
 // with 401 or 403.
 //
 // The API answers errors with {"error": "a sentence"}. Changes need the content
@@ -91,6 +94,7 @@ type Server struct {
 func New(opts Options, ln net.Listener) *Server {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /ready", state("ready", opts.Ready, opts.Degraded))
+	mux.HandleFunc("GET /serving", state("serving", opts.Serving, opts.Degraded))
 	mux.HandleFunc("GET /health", state("healthy", opts.Health, nil))
 	mux.Handle("GET /metrics", promhttp.HandlerFor(opts.Gatherer, promhttp.HandlerOpts{}))
 	a := api{opts}

@@ -13,6 +13,7 @@ import (
 	"chronik/actors/health/doctor"
 	"chronik/actors/node/core"
 	"chronik/cluster/groupfsm"
+	"chronik/cluster/metafsm"
 )
 
 const (
@@ -29,6 +30,10 @@ const (
 // to find.
 type Examiner struct {
 	*core.Node
+	// Predecessor returns the previous incarnation that the node has yet to replace, or nil. It
+	// must be set before Start.
+	Predecessor func(*metafsm.Image) *metafsm.Broker
+
 	more func(*doctor.Facts)
 
 	last   atomic.Pointer[examination]
@@ -45,6 +50,10 @@ type Examiner struct {
 	searched time.Time
 
 	unserved map[uint64]time.Time // since when shards are led here that do not serve
+
+	lagging  atomic.Pointer[[]string] // why the node has not caught up; nil once it has
+	electing elections
+	stalled  atomic.Pointer[[]uint64] // shards without a leader beyond leaderlessGrace; nil for none
 
 	mu        sync.Mutex
 	standings map[int32][]groupfsm.Standing // by partition of __consumer_offsets
@@ -81,11 +90,13 @@ func (x *Examiner) Start() {
 		return 0
 	}), &found{x, prometheus.NewDesc("chronik_doctor_found",
 		"What this node finds wrong now, by kind; 'chronik doctor check' says what to do.", []string{"kind"}, nil)})
+	x.startCatchUp()
 	x.Go("examiner", func() {
 		var record doctor.Record
 		for {
 			facts := x.facts()
 			x.TellMeta()
+			x.watchLeaders(facts.Now)
 			x.SetDelay(delayOf(facts))
 			findings := record.Examine(facts)
 			x.logFindings(findings)

@@ -6,21 +6,75 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"chronik/actors/node/core"
 	"chronik/actors/runtime"
 )
 
-// NotReady returns why the node does not serve Kafka clients, empty if it does.
-func (x *Examiner) NotReady() []string {
+// leaderlessGrace is how long a local shard may be without a leader before the node stops being
+// ready. It covers an election and the fencing of failed nodes, after which a shard without a
+// quorum counts as degraded. What lasts longer means that this node is cut off or stuck, or that
+// the metadata shard has lost its quorum.
+const leaderlessGrace = 10 * time.Second
+
+// NotServing returns why the node does not serve Kafka clients, empty if it does.
+func (x *Examiner) NotServing() []string {
 	var reasons []string
 	if !x.Ready.Load() {
 		reasons = append(reasons, cmp.Or(x.Status(), "the node is starting or stopping"))
 	}
-	if electing, _ := x.Leaderless(); len(electing) > 0 {
-		reasons = append(reasons, fmt.Sprintf("shards without a ready leader: %s", core.IDs(electing)))
+	if stalled := x.stalled.Load(); stalled != nil {
+		reasons = append(reasons, fmt.Sprintf("shards without a ready leader for over %v: %s", leaderlessGrace, core.IDs(*stalled)))
 	}
 	return append(reasons, x.Unhealthy()...)
+}
+
+// NotReady returns why the node is not ready, empty if it is. A ready node serves Kafka clients,
+// has caught up and votes in all shards where it is meant to, so the next node may be stopped.
+func (x *Examiner) NotReady() []string {
+	reasons := x.NotServing()
+	if lagging := x.lagging.Load(); lagging != nil {
+		reasons = append(reasons, *lagging...)
+	}
+	return reasons
+}
+
+// watchLeaders records which local shards have been without a leader for longer than
+// leaderlessGrace. The node may have missed entries meanwhile, so it has to catch up again.
+func (x *Examiner) watchLeaders(now time.Time) {
+	electing, _ := x.Leaderless()
+	stalled := x.electing.overdue(electing, now)
+	if len(stalled) > 0 {
+		x.stalled.Store(new(stalled))
+		return
+	}
+	if x.stalled.Load() != nil {
+		x.startCatchUp()
+		x.stalled.Store(nil)
+	}
+}
+
+// elections holds since when shards have been without a leader at every check.
+type elections map[uint64]time.Time
+
+// overdue takes the shards that have no leader now, and returns those beyond leaderlessGrace.
+func (e *elections) overdue(electing []uint64, now time.Time) (overdue []uint64) {
+	before := *e
+	*e = nil
+	for _, id := range electing {
+		since, known := before[id]
+		if !known {
+			since = now
+		}
+		if *e == nil {
+			*e = make(elections)
+		}
+		if (*e)[id] = since; now.Sub(since) > leaderlessGrace {
+			overdue = append(overdue, id)
+		}
+	}
+	return overdue
 }
 
 // Unhealthy returns which actors do not get on.

@@ -15,7 +15,7 @@ PREFIX         ?=
 PLATFORMS      ?=
 
 .DEFAULT_GOAL := help
-.PHONY: help build install release run test sim planted race lint fmt generate check-generated fuzz-smoke cover bench bench-gate bench-peers footprint chaos-smoke chaos chaos-planted stability neighbours soak clients ci clean
+.PHONY: help build install release run test test-all sim planted race lint fmt generate check-generated fuzz-smoke cover bench bench-gate bench-peers footprint chaos-smoke chaos chaos-planted stability neighbours soak clients ci clean
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  %-16s %s\n", $$1, $$2}'
@@ -32,17 +32,20 @@ release: ## build what people install into bin/release; PLATFORMS="linux/amd64 .
 run: build ## run a broker on 127.0.0.1:9092
 	./bin/chronik start
 
-test: ## run all tests
+test: ## run the quick test tier
 	go test ./...
+
+test-all: ## run every test at full depth, including clusters and processes
+	go test -tags integration -timeout 30m ./...
 
 sim: ## run simulated clusters that fail, SIM_SEEDS of them
 	go run ./cmd/chronik sim --seeds $(SIM_SEEDS)
 
 planted: ## plant small bugs one by one, and show that tests catch them
-	go test -v -timeout 30m ./chaos/planted -plant
+	go test -tags integration -v -timeout 30m ./chaos/planted -plant
 
 race: ## run the tests under the race detector, with assertions
-	go test -race -tags invariants $(RACE_PACKAGES)
+	go test -race -tags integration,invariants -timeout 1h $(RACE_PACKAGES)
 
 $(BIN)/golangci-lint:
 	GOBIN=$(BIN) go install $(GOLANGCI_LINT)
@@ -66,7 +69,7 @@ fuzz-smoke: ## run every fuzz test for FUZZ_INPUTS
 	.ci/fuzz $(FUZZ_INPUTS)
 
 cover: ## show test coverage by package
-	go test -cover ./...
+	go test -tags integration -timeout 30m -cover ./...
 
 bench: build ## measure a broker started for it; ARGS adds flags, SERVER names another binary
 	./bin/chronik bench produce --server $(SERVER) $(ARGS)
@@ -84,19 +87,19 @@ footprint: build ## measure how soon nodes serve and what idle ones take, agains
 	go run ./bench/footprint $(ARGS)
 
 chaos-smoke: ## run a few chaos scenarios, shortened
-	go test ./chaos/...
+	go test -tags integration -timeout 30m ./chaos/...
 
 chaos: ## run all chaos scenarios at full length, with HOURS=1 again and again for so long
-	go test -v ./chaos/experiment -run TestScenarios -all -full -seed $(CHAOS_SEED) -for $(or $(HOURS),0)h -timeout 0
+	go test -tags integration -v ./chaos/experiment -run TestScenarios -all -full -seed $(CHAOS_SEED) -for $(or $(HOURS),0)h -timeout 0
 
 chaos-planted: ## prove that chaos runs find bugs that are planted
-	go test -v ./chaos/planted -run TestScenariosFindBugs -chaos -timeout 1h
+	go test -tags integration -v ./chaos/planted -run TestScenariosFindBugs -chaos -timeout 1h
 
 stability: ## run the stability suite against a cluster of three
-	go test -v ./chaos/stability -full -timeout 1h
+	go test -tags integration -v ./chaos/stability -full -timeout 1h
 
 neighbours: ## ten minutes of clients that waste what a node has, beside some that behave
-	go test -v ./chaos/neighbours -for 10m -wait 2s -timeout 1h
+	go test -tags integration -v ./chaos/neighbours -for 10m -wait 2s -timeout 1h
 
 soak: ## load, churn and faults for HOURS (24), a line of figures every SOAK_REPORT minutes; started again it goes on
 	go run ./chaos/soak -for $(or $(HOURS),24)h -report $(SOAK_REPORT)m $(ARGS)

@@ -19,9 +19,10 @@ import (
 
 	"chronik"
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 )
 
-const patience = 8 * time.Minute
+const patience = tier.Timeout
 
 // produce sends a record to topic t.
 func produce(t *testing.T, addr, value string) {

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 	"chronik/protocol/batch"
 )
 
@@ -30,7 +31,7 @@ const topicName = "bench"
 
 func startNode(tb testing.TB, partitions int32) *node {
 	tb.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), tier.Timeout)
 	defer cancel()
 	b, err := broker.Start(ctx, broker.Config{
 		DataDir: tb.TempDir(), KafkaAddr: "127.0.0.1:0", AdminAddr: "127.0.0.1:0", RaftAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0", Logger: zerolog.Nop(),

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/bench/report"
+	"chronik/internal/tier"
 )
 
 // short returns the settings of a workload that takes about a second.
@@ -71,6 +72,7 @@ func topics(t *testing.T, bootstrap string) []string {
 // leaves nothing behind. Method: each for a moment against a broker in this
 // process.
 func TestWorkloads(t *testing.T) {
+	tier.Integration(t)
 	n := startNode(t, 1)
 	for _, workload := range Workloads() {
 		t.Run(workload, func(t *testing.T) {
@@ -134,6 +136,7 @@ func TestWorkloads(t *testing.T) {
 
 // Goal: a failover that leaves the cluster too slow for the rate has no figure.
 func TestFailoverThatIsNotMended(t *testing.T) {
+	tier.Integration(t)
 	cluster, addr := fakeCluster(t)
 	c := short(t, Failover, addr)
 	// Long enough that much is left to write after the fault, also if it comes late.
@@ -188,6 +191,7 @@ func TestJSONShape(t *testing.T) {
 // Goal: codecs, acks and keys of all kinds are verified alike, also in a topic
 // that exists and is kept.
 func TestSettings(t *testing.T) {
+	tier.Integration(t)
 	n := startNode(t, 3)
 	for i, c := range []struct{ acks, codec, keys, payload string }{
 		{"all", "gzip", "uniform:100", PayloadText},
@@ -264,6 +268,7 @@ func TestServerThatRefusesRecords(t *testing.T) {
 
 // Goal: a broker that dies amid a run ends it with a sentence.
 func TestServerThatDies(t *testing.T) {
+	tier.Integration(t)
 	c, addr := fakeCluster(t)
 	cfg := short(t, Produce, addr)
 	cfg.Timeout, cfg.Duration, cfg.Records = time.Second, 0, 1<<40

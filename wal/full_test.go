@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
 
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -321,7 +322,7 @@ func TestOpenDoesNotWaitForRoom(t *testing.T) {
 			}
 			require.ErrorIs(t, err, syscall.ENOSPC)
 			require.Zero(t, failed.n.Load())
-		case <-time.After(4 * time.Minute):
+		case <-time.After(tier.Timeout):
 			t.Fatalf("write %d: the start waits", nth)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"net"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/config"
@@ -17,6 +16,7 @@ import (
 	sm "github.com/lni/dragonboat/v4/statemachine"
 	"github.com/stretchr/testify/require"
 
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -74,7 +74,7 @@ func startHost(t *testing.T, dir, addr string, snapshotEntries uint64) (*dragonb
 
 func propose(t *testing.T, nh *dragonboat.NodeHost, shard uint64, cmd []byte) uint64 {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	for {
 		res, err := nh.SyncPropose(ctx, nh.GetNoOPSession(shard), cmd)
@@ -107,7 +107,7 @@ func TestNodeHostOnLogStore(t *testing.T) {
 				}
 				require.Equal(t, want[shard].count, n, "round %d shard %d", round, shard)
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+			ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 			got, err := nh.SyncRead(ctx, shard, nil)
 			cancel()
 			require.NoError(t, err)

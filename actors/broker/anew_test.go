@@ -17,6 +17,7 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/health/admin"
+	"chronik/internal/tier"
 	"chronik/wal"
 	"chronik/wal/vfs"
 )
@@ -124,6 +125,7 @@ func filledTrio(ctx context.Context, t *testing.T) (*trio, map[spot]string) {
 // back, it gets a copy of everything by itself. Method: records that only the node has that
 // starts last, and the one without a log.
 func TestNodeWithoutItsLogHasNoVote(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrioWith(t, fixedGossip(t))
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -174,6 +176,7 @@ func TestLoneNodeWithoutItsLogSaysSo(t *testing.T) {
 // shows only in what its replicas have told since, which the others know also once they have
 // started again.
 func TestOlderDataDirectoryIsFoundOut(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	for _, name := range []string{"copied while stopped", "copied while running", "copied while running, all have restarted"} {
 		t.Run(name, func(t *testing.T) {
@@ -222,6 +225,7 @@ func TestOlderDataDirectoryIsFoundOut(t *testing.T) {
 // directories of two of three are emptied, one after the other; the named one comes back at
 // another address. A fourth node then joins under the name of one that runs.
 func TestNodeWithANewDiskTakesItsPlace(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrioWith(t, func(cfg *broker.Config) {
 		fixedGossip(t)(cfg)
@@ -277,6 +281,7 @@ func TestNodeWithANewDiskTakesItsPlace(t *testing.T) {
 // Method: the third node comes when the others have gone on for a while, so that it hears of
 // them what they did not know when they started.
 func TestSoundNodesAreNotSuspected(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	var said []*ear
 	c := startTrioWith(t, func(cfg *broker.Config) {
@@ -303,6 +308,7 @@ func TestSoundNodesAreNotSuspected(t *testing.T) {
 // has everything: all say which command decides it, and after that they get new copies by
 // themselves. Method: two of three, and the command's function.
 func TestMostNodesWithoutTheirLogsNeedADecision(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -337,6 +343,7 @@ func TestMostNodesWithoutTheirLogsNeedADecision(t *testing.T) {
 // Goal: a node whose log is damaged gets a new copy by itself if the others have everything.
 // Method: some bytes of the newest file that were synced for sure are others.
 func TestNodeWithADamagedLogStartsAnew(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

@@ -14,6 +14,7 @@ import (
 	"chronik/actors/broker"
 	"chronik/actors/chaos"
 	"chronik/actors/serve/handlers"
+	"chronik/internal/tier"
 	"chronik/protocol"
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
@@ -61,6 +62,7 @@ func findCoordinators(t *testing.T, r *raw) {
 // memory comes back when the actor goes on. Method: a request of each API on a connection of its
 // own, and each kind of actors is stalled in a node where no other keeps requests from it.
 func TestEveryRequestIsAnsweredWhileActorsHang(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	for _, targets := range [][]string{{"partition", "coordinator"}, {"commit", "transactions"}, {"*"}} { // the last are all that there is one of
 		t.Run(strings.Join(targets, " and "), func(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"chronik/actors/serve/audit"
 	"chronik/actors/serve/handlers"
 	"chronik/cluster/authz"
+	"chronik/internal/tier"
 )
 
 // audited is a node with ACLs and an audit log.
@@ -55,6 +56,7 @@ func (a *audited) next(request string) (e audit.Event) {
 // Goal: whatever is refused for want of a right is in the audit log, with the code that the client
 // got. Method: a request of each API, by who may do nothing.
 func TestAuditHasEveryRefusal(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	a := startAudited(t)
 	id := a.topic("name")

@@ -17,13 +17,14 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/serve/handlers"
+	"chronik/internal/tier"
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
 
 // patience is how long a test waits for what must come. On a busy machine clusters take ten
 // times as long as on a quiet one, and some tests take half a minute there.
-const patience = 8 * time.Minute
+const patience = tier.Timeout
 
 // eventually waits for a condition. That may fail the test, which then ends at once.
 func eventually(t testing.TB, condition func() bool, what ...any) {
@@ -340,6 +341,7 @@ func TestTruncatedFrameEndsItsConnectionOnly(t *testing.T) {
 // Random bytes, and random bodies behind valid headers of every API and
 // version, neither end nor block the broker.
 func TestRandomBytes(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	b := startOn(t, vfs.NewMem(1), nil)
 	defer closeBroker(t, b)

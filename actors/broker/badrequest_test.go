@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/cluster/entry"
+	"chronik/internal/tier"
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
@@ -187,6 +188,7 @@ func TestBadTopicIsRefusedAlone(t *testing.T) {
 // made it so; one that is would keep its whole shard waiting. Method: batches at both limits,
 // as they are and out of a few bytes that decompress to them, beside a topic that goes on.
 func TestBatchThatGrowsTooLongIsRefused(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	b := startOn(t, vfs.NewMem(1), nil)
 	defer closeBroker(t, b)

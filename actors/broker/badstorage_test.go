@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -197,6 +198,7 @@ func requireNoAck(t *testing.T, r *raw) {
 // reason, serves reads and deletions, and takes records again by itself once
 // there is room.
 func TestDiskNearlyFull(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	disk := vfs.NewMem(1)
 	b := startOn(t, disk, func(cfg *broker.Config) { cfg.Logger = zerolog.Nop() })
@@ -240,6 +242,7 @@ func TestDiskNearlyFull(t *testing.T) {
 // A node that starts on a disk that is nearly full takes no records either, and says why:
 // its shards come to be after the state of the disk was told.
 func TestStartOnNearlyFullDisk(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	disk := vfs.NewMem(1)
 	disk.SetCapacity(100 << 20)

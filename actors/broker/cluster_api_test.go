@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 )
 
 // askNode sends one request to one broker. A broker that was started again has
@@ -80,6 +81,7 @@ func metadataOf(ctx context.Context, t *testing.T, cl *kgo.Client, node int32, t
 // Goal: what the APIs about the cluster say is true of the shards, also after a
 // node is gone. Method: three nodes, each API on each of them, and one stopped.
 func TestClusterAPIsTellTheTruth(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -358,6 +360,7 @@ func BenchmarkLatestOffset(b *testing.B) {
 // Goal: a client that names many new topics is answered, and what it asks for behind that,
 // though the metadata have lost their majority. Method: more names than have time one by one.
 func TestNewTopicsKeepNobodyWaiting(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	c.stop(1)

@@ -17,6 +17,7 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/health/admin"
+	"chronik/internal/tier"
 )
 
 // adminRequest speaks to a node's admin address.
@@ -78,6 +79,7 @@ func refused(ctx context.Context, t *testing.T, b *broker.Broker, c admin.Change
 
 // Without a leader of the metadata a node cannot know if there is something to do.
 func TestChangeNeedsPresentMetadata(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -96,6 +98,7 @@ func TestChangeNeedsPresentMetadata(t *testing.T) {
 // drained, gets its shards back, is removed while it runs; another is stopped and
 // removed.
 func TestNodesAreDrainedAndRemoved(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -226,6 +229,7 @@ func leads(t *testing.T, c *admin.Cluster) {
 // Goal (R18): a shard that was made for a topic's replicas goes with the topic, and
 // so do its files.
 func TestShardsMadeForATopicGoWithIt(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrioWith(t, func(cfg *broker.Config) { cfg.RetireShardAfter = 3 * time.Second })
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

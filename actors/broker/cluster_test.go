@@ -23,6 +23,7 @@ import (
 	"chronik/actors/broker"
 	"chronik/actors/health/admin"
 	"chronik/chaos/process"
+	"chronik/internal/tier"
 )
 
 // trio is three brokers of one cluster, each on a directory of its own.
@@ -211,6 +212,7 @@ func TestThreeNodesSurviveARollingRestart(t *testing.T) {
 // without a question for their last one; where the machine keeps the client waiting for that
 // long, the test begins anew.
 func TestStoppingNodeRedirectsItsClients(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -281,6 +283,7 @@ func readAll(ctx context.Context, t *testing.T, seeds kgo.Opt, acked map[spot]st
 // A node that is started later joins by any member's address and is told of all
 // topics.
 func TestNodeJoinsLater(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -312,6 +315,7 @@ func TestNodeJoinsLater(t *testing.T) {
 // A node that waits in vain says for what, and leaves nothing behind that would
 // bind it.
 func TestExpectedNodesThatNeverComeAreNamed(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	cfg := nodeConfig(t)
 	cfg.Expect, cfg.FormTimeout = 3, 300*time.Millisecond
@@ -328,6 +332,7 @@ func TestExpectedNodesThatNeverComeAreNamed(t *testing.T) {
 
 // Members of two clusters never merge, both go on, and who was to join the other says why not.
 func TestForeignClusterIsRefused(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	one, err := broker.Start(t.Context(), nodeConfig(t))
 	require.NoError(t, err)
@@ -351,6 +356,7 @@ func TestForeignClusterIsRefused(t *testing.T) {
 
 // A copy of a data directory cannot run beside the original.
 func TestCopiedDataDirIsRefused(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	cfg := nodeConfig(t)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/internal/tier"
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
@@ -76,6 +77,7 @@ func TestTopicDecidesCodecAndTimestamps(t *testing.T) {
 // Goal: what was accepted can be read by everybody who has to, also if it is large when it
 // is decompressed: here by who looks for a time.
 func TestLargeCompressedBatchIsFoundByTime(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	b := startOn(t, vfs.NewMem(1), nil)
 	defer closeBroker(t, b)

@@ -16,6 +16,7 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/health/admin"
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -33,6 +34,7 @@ func transact(ctx context.Context, producer *kgo.Client, value string, commit bo
 // Goal: a follower tells readers of committed records what its leader does: where open transactions
 // begin, and which ones were aborted.
 func TestFollowersServeCommittedRecords(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -62,6 +64,7 @@ func TestFollowersServeCommittedRecords(t *testing.T) {
 // Goal: aborted transactions leave nothing behind in a compacted partition, not even in its state,
 // and readers see what was committed before that, after it, and where the partition has moved to.
 func TestCompactionForgetsAbortedTransactions(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -116,6 +119,7 @@ func TestCompactionForgetsAbortedTransactions(t *testing.T) {
 // Goal: a cluster gains transactions while clients work. Producers without them notice nothing; those
 // of both generations that want them are told what is missing until then, and served from then on.
 func TestTransactionsComeWithTheUpgradeUnderLoad(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

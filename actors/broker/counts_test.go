@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 	"chronik/wal/invariant"
 )
 
@@ -25,6 +26,7 @@ const (
 // order of its producer within a partition, although 128 producers with
 // connections of their own write at once. Clients know one address.
 func TestExactlyAsManyRecordsAsProduced(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	counts := []int{1_000, 5_000, 1_000_000}
 	if invariant.Enabled || testing.Short() {

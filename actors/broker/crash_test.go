@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -178,6 +179,7 @@ func eagerly(cfg *broker.Config) {
 // parts of it, loses nothing that was acknowledged. The disk is copied in the
 // middle of the work, and the copy crashes: so nobody has to be stopped.
 func TestR12NothingAcknowledgedIsLostByAPowerFailure(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	began := time.Now()
 	for seed := uint64(0); seed < 40 && (seed < 4 || time.Since(began) < 12*time.Second); seed++ {

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 	"chronik/wal"
 	"chronik/wal/checkpoint"
 	"chronik/wal/vfs"
@@ -115,6 +116,7 @@ func TestDamagedCheckpointIsRefused(t *testing.T) {
 // does not wait for a disk that hangs either. Method: one replica's checkpoint is damaged, and is read
 // once the reading of another's hangs.
 func TestFailedStartKeepsADirectoryInUse(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	disk := vfs.NewMem(1)
 	b := startOn(t, disk, nil)

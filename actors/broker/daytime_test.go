@@ -13,6 +13,7 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/chaos"
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -23,6 +24,7 @@ type unbreakable struct{ chaos.Process }
 // not believed after a restart of the node. Method: the clock jumps by more than a topic's
 // retention; that retention works shows the other topic, whose records are really old.
 func TestWrongClockDeletesNothing(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	cfg := nodeConfig(t)
 	cfg.FS, cfg.DataDir, cfg.Chaos = vfs.NewMem(1), "/data", true

@@ -14,6 +14,7 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/serve/handlers"
+	"chronik/internal/tier"
 	"chronik/protocol"
 	"chronik/wal/vfs"
 )
@@ -122,6 +123,7 @@ func unexpected(v reflect.Value, at string) string {
 // the answer, no error is one that nobody thought of, and the connection goes on. Method: each
 // API in each version that is advertised, with values of several kinds in all fields at once.
 func TestEveryRequestIsAnswered(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	b := startOn(t, vfs.NewMem(1), func(cfg *broker.Config) { cfg.GroupRebalanceDelay = -1 })
 	defer closeBroker(t, b)

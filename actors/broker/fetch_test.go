@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
@@ -109,6 +110,7 @@ func TestFetchSession(t *testing.T) {
 // record: to truncate would lead it nowhere. Method: the start of a partition moves on, and
 // fetches on both sides of it name an epoch that has no records, between two that have.
 func TestRemovedRecordsComeBeforeDivergence(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	disk := vfs.NewMem(1)
 	b := startOn(t, disk, nil)
@@ -246,6 +248,7 @@ func TestFetchBeginsWithWhatDidNotFit(t *testing.T) {
 // client takes of a partition: it comes first some time, and then it is sent (KIP-74). Method:
 // a session in which such partitions lie between others, all of them with data for ever.
 func TestLongBatchIsNotPassedOverForEver(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	b := startOn(t, vfs.NewMem(1), nil)
 	defer closeBroker(t, b)
@@ -279,6 +282,7 @@ func TestLongBatchIsNotPassedOverForEver(t *testing.T) {
 // do not fill the memory with them. Method: more of them than have room, each asking for all
 // there is; a response's length is read, not the rest.
 func TestUnreadResponsesAreBounded(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	const memory, batches, consumers = 256 << 20, 24, 16
 	b := startOn(t, vfs.NewMem(1), func(c *broker.Config) { c.MemoryBytes = memory })

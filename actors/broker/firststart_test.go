@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -20,6 +21,7 @@ import (
 // Method: copies of its disk from before each operation that changes it, in turn as a killed process leaves them and as
 // a power failure does, and a start on each.
 func TestFirstStartMayEndAtAnyMoment(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	disk := vfs.NewMem(1)
 	fault := vfs.NewFault(disk)

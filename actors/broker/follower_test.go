@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 )
 
 // racks are three nodes, each in a rack of its own, and a topic.
@@ -78,6 +79,7 @@ func (c *racks) fetch(ctx context.Context, node int, rack string, offset int64, 
 // Method: franz-go on three racks; the nodes' counters say who has sent. On a busy machine
 // the follower may be out of sync for a moment, and the leader sends; then there are a few more.
 func TestConsumerReadsFromTheFollowerInItsRack(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -124,6 +126,7 @@ func TestConsumerReadsFromTheFollowerInItsRack(t *testing.T) {
 // Goal: what leader and followers answer to whom, and for which offsets. Method:
 // single fetches.
 func TestFollowersAnswerTheirRackOnly(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -174,6 +177,7 @@ func TestFollowersAnswerTheirRackOnly(t *testing.T) {
 
 // Goal: the selector turns it off.
 func TestFollowersDoNotServeWithTheLeaderSelector(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

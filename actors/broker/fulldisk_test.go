@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 	"chronik/wal/invariant"
 	"chronik/wal/vfs"
 )
@@ -36,6 +37,7 @@ func quiet(cfg *broker.Config) { cfg.Logger = zerolog.Nop() }
 // the log: the node stays up, refuses records, serves readers, and goes on when there is room. Method: the replicas lie
 // on a disk that refuses all writes, the log does not.
 func TestCheckpointsWaitForRoom(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	for _, refusal := range []error{syscall.ENOSPC, syscall.EDQUOT} {
 		t.Run(refusal.Error(), func(t *testing.T) {
@@ -88,6 +90,7 @@ func TestStartOnFullDisk(t *testing.T) {
 // acknowledged, though others take at once what it gives back to the disk. Method: groups commit on a full disk until the
 // log waits.
 func TestStopAndStartWithoutRoomForTheLog(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	disk, said := vfs.NewMem(1), (*ear)(nil)
 	b := startOn(t, disk, func(cfg *broker.Config) { said = listen(cfg) })
@@ -152,6 +155,7 @@ func TestStopAndStartWithoutRoomForTheLog(t *testing.T) {
 // Goal: a node that has no room for a replica that is given to it goes on, and begins with it later; it also stops
 // before. Method: the disk refuses the replicas' directories, those of Raft too.
 func TestNewReplicasWaitForRoom(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	for i, later := range []bool{true, false, true, false} {
 		disk := vfs.NewFault(vfs.NewMem(1))
@@ -187,6 +191,7 @@ func TestNewReplicasWaitForRoom(t *testing.T) {
 // Goal: on a full disk topics can be deleted, and their room comes back soon: nothing else makes room if the disk is
 // the node's own. Method: no byte is free until a large topic goes, also not at the start.
 func TestRoomComesFromDeletionsOnFullDisk(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	const large = 30 // records of 900 KB
 	disk := vfs.NewMem(1)
@@ -222,6 +227,7 @@ func TestRoomComesFromDeletionsOnFullDisk(t *testing.T) {
 // Goal: on a nearly full disk, which takes no records, consumers can still commit what they have read: a commit is
 // small, and consumers that get on are what lets old records go.
 func TestGroupsCommitOnNearlyFullDisk(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	disk := vfs.NewMem(1)
 	b := startOn(t, disk, quiet)
@@ -253,6 +259,7 @@ func TestGroupsCommitOnNearlyFullDisk(t *testing.T) {
 // Goal: a follower whose disk gets full goes on, and is sent nothing until it has room; the others take records
 // meanwhile, and it comes level then. Method: three nodes, and more records than the log of the one with a full disk has room for.
 func TestFollowerWithFullDiskGoesOn(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	var disks []*vfs.Mem
 	c := startTrioWith(t, func(cfg *broker.Config) {
@@ -294,6 +301,7 @@ func TestFollowerWithFullDiskGoesOn(t *testing.T) {
 // stays who it is though it cannot note its starts: the others know of later ones, as if its data directory were an older
 // copy. Method: three nodes, of which one has no byte free.
 func TestMemberStartsOnFullDisk(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	var disks []*vfs.Mem
 	c := startTrioWith(t, func(cfg *broker.Config) {
@@ -316,6 +324,7 @@ func TestMemberStartsOnFullDisk(t *testing.T) {
 // Goal: a node that has taken the place of its former self goes on though a full disk cannot note that, and notes it
 // later. Method: node.json names a former self that nobody knows any more, and cannot be replaced for a while.
 func TestSuccessionIsNotedWhenThereIsRoom(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir := t.TempDir()
 	disk := vfs.NewFault(vfs.OS())

@@ -18,6 +18,7 @@ import (
 	"chronik/actors/health/admin"
 	"chronik/cluster/groupfsm"
 	"chronik/cluster/metafsm"
+	"chronik/internal/tier"
 	"chronik/wal/invariant"
 )
 
@@ -26,6 +27,7 @@ import (
 // group has to wait for a load. Method: commit offsets of many groups, move the
 // coordination shards, ask all nodes until one answers. The time is logged.
 func TestCoordinatorsAreWarmWhenLeadershipMoves(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	groups := 10_000
 	if testing.Short() || invariant.Enabled {
@@ -71,6 +73,7 @@ func TestCoordinatorsAreWarmWhenLeadershipMoves(t *testing.T) {
 // is never missing in a list of all groups. Method: the shard that it moves to has its only
 // replica on a node that is stopped.
 func TestCommitsOutlastTheSealOfTheirPartition(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

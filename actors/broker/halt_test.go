@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -63,6 +64,7 @@ func (f grudgingFile) ReadAt(p []byte, off int64) (int, error) {
 // panic, and not never. Method: it fails for one function at a time; for good means that the log
 // cannot be closed either.
 func TestDiskThatFailsForRaftEndsTheStart(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	disk := vfs.NewMem(1)
 	b := startOn(t, disk, nil)

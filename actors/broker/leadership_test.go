@@ -13,6 +13,7 @@ import (
 	"chronik/actors/broker"
 	"chronik/actors/chaos"
 	"chronik/actors/health/admin"
+	"chronik/internal/tier"
 )
 
 // leadersBy returns who leads each shard as one node sees it, -1 for nobody.
@@ -45,6 +46,7 @@ func clearFaults(t *testing.T, b *broker.Broker) {
 // Goal: a node whose disk takes a second for each fsync leads nothing soon, the metadata
 // neither, without a client that has to notice first, and leads again when the disk is well.
 func TestSlowDiskLeadsNothing(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -60,6 +62,7 @@ func TestSlowDiskLeadsNothing(t *testing.T) {
 // Goal: R9: while two of three nodes do not reach each other, all three name the same leaders,
 // which is the node that reaches both; the doctor names the link, and nothing when it is over.
 func TestR9CutLinkLeavesALeader(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

@@ -14,6 +14,7 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/health/admin"
+	"chronik/internal/tier"
 )
 
 // finalized returns the levels that a node tells clients in ApiVersions.
@@ -38,6 +39,7 @@ func finalized(ctx context.Context, t *testing.T, b *broker.Broker) (supported, 
 // refused in a sentence, whether it is new or was a member. Method: nodes with
 // planted levels, one of them newer than the others.
 func TestTwoLevelsLiveTogetherAndOlderProgramsAreRefused(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	made := 0
 	c := startTrioWith(t, func(cfg *broker.Config) {

@@ -17,6 +17,7 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/health/admin"
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -117,6 +118,7 @@ func (f *film) ack(r *kgo.Record) {
 // that was acknowledged is lost. Method: the disks of four nodes are copied before each change of
 // one of them. The copies of some of these moments crash, and a cluster is started on them.
 func TestNodesStartWhereverAChangeBroke(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	seed := rand.Uint64()
 	t.Log("seed", seed)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -21,6 +22,7 @@ func leastMemory(c *broker.Config) { c.MemoryBytes, c.OffsetsPartitions = broker
 // does not meet and unread answers, more than there is memory for; then somebody else, with
 // all of them still there at the end.
 func TestNobodyWaitsForOthersClients(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	b := startOn(t, vfs.NewMem(1), leastMemory)
 	defer closeBroker(t, b)

@@ -19,6 +19,7 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/health/admin"
+	"chronik/internal/tier"
 )
 
 // load produces to the topic t, one record after another for each of some
@@ -151,6 +152,7 @@ func after(node, n int32) []int32 {
 // write and a consumer follows, several times. Nobody is told an error, every
 // acknowledged record is there once at its offset, and leader epochs rise.
 func TestPartitionMovesUnderLoad(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -212,6 +214,7 @@ func TestPartitionMovesUnderLoad(t *testing.T) {
 // Goal: requests that make no sense are refused in words of the protocol, and a
 // partition that is where it shall be stays.
 func TestReassignmentsAreChecked(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -253,6 +256,7 @@ func TestReassignmentsAreChecked(t *testing.T) {
 // one that is sent elsewhere goes there, and the status tells how far it is; all
 // under load, while the node that drives it goes away.
 func TestMovesAreGivenUpAndResumed(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	slow := func(c *broker.Config) { c.MoveBytesPerSecond = 200 << 10 }
 	c := startTrioWith(t, slow)
@@ -305,6 +309,7 @@ func TestMovesAreGivenUpAndResumed(t *testing.T) {
 // Goal: a move keeps to the rate that kafka-reassign-partitions --throttle sets, and no
 // longer when it is cleared.
 func TestThrottledMove(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -353,6 +358,7 @@ func TestThrottledMove(t *testing.T) {
 // Goal: a group's coordinator moves with the partition of __consumer_offsets that
 // holds its commits; members carry on, and nothing committed is lost.
 func TestCoordinatorMovesWithItsPartition(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -401,6 +407,7 @@ func TestCoordinatorMovesWithItsPartition(t *testing.T) {
 // Goal: rebalance moves partitions until the bytes that nodes lead are even, and
 // says with --dry-run what it would do.
 func TestRebalanceMovesBytes(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -449,6 +456,7 @@ func TestRebalanceMovesBytes(t *testing.T) {
 // Goal: a node that joins a cluster with data leads and follows as much as the others
 // after a rebalance, and nothing is lost when an old one goes.
 func TestRebalanceFillsNewNode(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -487,6 +495,7 @@ func TestRebalanceFillsNewNode(t *testing.T) {
 // replicas of all that asks for them by default, with the data: it survives the
 // loss of the first node.
 func TestR19FactorGrowsWithTheCluster(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -537,6 +546,7 @@ func TestR19FactorGrowsWithTheCluster(t *testing.T) {
 // is served again where it is: the move is given up. Method: the other shard has
 // its only replica on a node that is stopped.
 func TestSealedPartitionIsServedAgain(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -574,6 +584,7 @@ func TestSealedPartitionIsServedAgain(t *testing.T) {
 // Goal: a topic can be deleted while its partition moves: both shards forget it,
 // and one of the same name begins anew.
 func TestTopicIsDeletedWhileItMoves(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrioWith(t, func(c *broker.Config) { c.MoveBytesPerSecond = 100 << 10 })
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

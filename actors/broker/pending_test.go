@@ -16,6 +16,7 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/cluster/metafsm"
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -37,6 +38,7 @@ func writeDurably(t *testing.T, fsys vfs.FS, dir, name string, v any) {
 // above all that there were. Method: the start's disk is copied at random moments;
 // each copy crashes and is started.
 func TestR20InterruptedRecoveryGoesOn(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 )
 
 // createAt creates a topic whose partitions have the given replicas, and returns
@@ -60,6 +61,7 @@ func replicasAre(ctx context.Context, t *testing.T, cl *kgo.Client, topic string
 // Goal: replicas are where a client asks for them, when it creates a topic and when
 // it moves a partition, and what is listed about the move is true.
 func TestReplicasAreWhereTheyAreAskedFor(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrioWith(t, func(cfg *broker.Config) { cfg.MoveBytesPerSecond = 200 << 10 })
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -103,6 +105,7 @@ func TestReplicasAreWhereTheyAreAskedFor(t *testing.T) {
 
 // Goal: a topic that needs shards of its own can be validated, and nothing is made.
 func TestValidatedTopicsMakeNoShards(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -72,6 +73,7 @@ func TestTransactionsWaitForTheUpgrade(t *testing.T) {
 // which partitions have no leader. New idempotent producers start all the same; Java's wait for
 // their id for ever otherwise.
 func TestANodeAloneTellsWhatItKnows(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	r := dial(t, c.b[0])

@@ -12,12 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 )
 
 // Goal: of two nodes either can be stopped in good order and the other one goes on, also after
 // a restart of its own; what was written meanwhile is on both when both are back, and each leads its share. Method: a node
 // and a second one, of which each is away once while the other takes records.
 func TestOneOfTwoNodesGoesOnAlone(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -76,6 +78,7 @@ func bothVote(ctx context.Context, t *testing.T, b *broker.Broker) {
 // Goal: one of two nodes that was away is sent what it missed, not all that there is. Method: the
 // log keeps little, so that it needs a snapshot; then it has to serve everything alone.
 func TestReturningNodeIsSentWhatItMissed(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

@@ -25,6 +25,7 @@ import (
 	"chronik/actors/broker"
 	"chronik/actors/health/admin"
 	"chronik/cluster/shardfsm"
+	"chronik/internal/tier"
 	"chronik/wal/checkpoint"
 	"chronik/wal/vfs"
 )
@@ -125,6 +126,7 @@ func metric(t *testing.T, b *broker.Broker, name string) float64 {
 // after. Method: three nodes; stop one, flip bits in its segments, lose others,
 // start it and have the scrubber meet them.
 func TestDamagedReplicaIsRebuiltFromItsPeers(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrioWith(t, func(cfg *broker.Config) {
 		cfg.SegmentBytes, cfg.ScrubInterval = 128<<10, 200*time.Millisecond
@@ -154,6 +156,7 @@ func TestDamagedReplicaIsRebuiltFromItsPeers(t *testing.T) {
 // is damaged on all replicas is not made good by any. Method: damage the same
 // segment on all three nodes.
 func TestDamageWithoutASoundReplicaStaysOffline(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrioWith(t, func(cfg *broker.Config) {
 		cfg.SegmentBytes, cfg.ScrubInterval = 128<<10, 200*time.Millisecond
@@ -244,6 +247,7 @@ func hasEpochs(m *shardfsm.Machine) bool {
 // leads nothing and says so, also after a restart; the others go on. Method: change
 // the digest in one node's checkpoint, produce until an index is common.
 func TestR5DivergedReplicaGoesOffline(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrioWith(t, func(cfg *broker.Config) { cfg.DigestInterval = 50 * time.Millisecond })
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
@@ -313,6 +317,7 @@ func compareAt(t *testing.T, b *broker.Broker, query string) admin.Comparison {
 // have, by any node, and a changed byte on one is found there. Method: three
 // nodes, first as they are, then with a flipped bit on one and without a scrubber.
 func TestReplicasAreCompared(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrioWith(t, func(cfg *broker.Config) {
 		cfg.SegmentBytes, cfg.ScrubInterval, cfg.CheckpointInterval = 128<<10, -1, 200*time.Millisecond

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"chronik/internal/tier"
 )
 
 // sumOf adds up a metric without labels over the nodes that run.
@@ -30,6 +32,7 @@ func (c *trio) sumOf(name string) (sum float64) {
 // Goal: the metrics tell when replicas are missing and when leaders are. Method:
 // one node of three is stopped, then a second one, and both come back.
 func TestReplicationMetrics(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	eventually := func(what string, check func() bool) {

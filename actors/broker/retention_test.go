@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -65,6 +66,7 @@ func TestRetentionBytesMovesLogStart(t *testing.T) {
 // retention.ms takes the records that are too old although newer ones keep
 // coming: segment.ms ends their segment.
 func TestSegmentMsLetsRetentionReachOldRecords(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

@@ -22,6 +22,7 @@ import (
 	"chronik/actors/broker"
 	"chronik/actors/serve/handlers"
 	"chronik/cluster/authz"
+	"chronik/internal/tier"
 	"chronik/protocol"
 	"chronik/wal/vfs"
 )
@@ -146,6 +147,7 @@ type guardedRequest struct {
 // for exists or not; with exactly the rights that are listed it is served; without one of them
 // it is refused. Method: one request or more of each API in each of its versions.
 func TestEachAPINeedsItsRights(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	g := startGuarded(t)
 	const there, missing = "name-a", "name-b"
@@ -295,6 +297,7 @@ func TestNewTopicsTellTheirConfigurationByRight(t *testing.T) {
 // Goal: a client that produces and consumes is cut off by the ACL that goes, on the connection
 // that it has; ACLs outlive a restart.
 func TestRightsEndOnOpenConnections(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	g := startGuarded(t)
 	g.topic("t")
@@ -322,6 +325,7 @@ func TestRightsEndOnOpenConnections(t *testing.T) {
 // Goal: clients that have to log in again and again while they work lose no request by it, and keep
 // their connections.
 func TestLoginsAreRenewedUnderLoad(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	g := startGuarded(t, func(cfg *broker.Config) { cfg.Login.Lifetime = 4 * time.Second })
 	g.topic("t")

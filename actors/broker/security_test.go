@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 )
 
 // certificates writes an authority and a certificate that it vouches for.
@@ -63,6 +64,7 @@ func certificates(t *testing.T) broker.ClusterTLS {
 // A cluster works over encrypted links and gossip, and a node without its keys
 // stays outside.
 func TestEncryptedCluster(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	keys := filepath.Join(t.TempDir(), "keys")
 	secret := make([]byte, 32)
@@ -115,6 +117,7 @@ func TestEncryptedCluster(t *testing.T) {
 // Goal: an open cluster is locked while it serves. Method: its nodes are restarted one by one, first
 // with keys and certificates that are optional, then without that, and each time it takes a record.
 func TestClusterIsLockedNodeByNode(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	keys := filepath.Join(t.TempDir(), "keys")
 	require.NoError(t, os.WriteFile(keys, []byte("AAAAAAAAAAAAAAAAAAAAAA==\n"), 0o600))

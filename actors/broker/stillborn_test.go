@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 )
 
 // storedName returns a node's name as its data directory has it.
@@ -48,6 +49,7 @@ func founderOf(t *testing.T, join string, others ...string) broker.Config {
 // Goal: a founder that was killed before the others knew of its cluster, and comes back when
 // they have formed another one, joins that. Method: its data directory as the crash leaves it.
 func TestFounderOfADeadClusterJoinsTheLivingOne(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	cfg := founderOf(t, c.b[0].Addrs().Gossip, storedName(t, &c.cfgs[0]), storedName(t, &c.cfgs[1]))
@@ -86,6 +88,7 @@ func TestLeavingADeadClusterIsCompleted(t *testing.T) {
 // Goal: a founder stays in its cluster as long as that may come to life, and says who is not
 // there. Method: one founder is in another cluster, and the other two could still meet.
 func TestFounderWaitsForAClusterThatMayLive(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	gossip := freePort(t)
 	settings := nodeConfig(t)

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
@@ -444,6 +445,7 @@ func TestPartitionMovesWhileTransactionsEnd(t *testing.T) {
 
 // Goal: the settings of transactions can be changed while a broker runs, and hold from then on.
 func TestTransactionSettingsAreDynamic(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -475,6 +477,7 @@ func TestTransactionSettingsAreDynamic(t *testing.T) {
 // last one are on their way to many partitions. Method: a client that never repeats a record. Only
 // markers that take longer than a request is held back for them, as on a busy machine, excuse a refusal.
 func TestNextTransactionOfManyPartitionsIsNotRefused(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	b := start(t, t.TempDir())
 	defer closeBroker(t, b)

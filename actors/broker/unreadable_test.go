@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -17,6 +18,7 @@ import (
 // left behind does not hide them after a restart. Method: more records than memory is for, so that
 // some are written to a segment before the next checkpoint; the disk takes a part of one such write.
 func TestOneRefusedWriteCostsNoRecord(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	disk := vfs.NewFault(vfs.NewMem(1))
 	change := func(cfg *broker.Config) {
@@ -91,6 +93,7 @@ func TestUnreadableSpillFileEndsNoNode(t *testing.T) {
 // Goal: what one replica cannot read it gets from the others. Method: as in
 // TestDamagedReplicaIsRebuiltFromItsPeers, with a segment whose reads the disk refuses.
 func TestUnreadableSegmentIsRebuiltFromPeers(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrioWith(t, func(cfg *broker.Config) {
 		cfg.SegmentBytes, cfg.ScrubInterval = 128<<10, 200*time.Millisecond

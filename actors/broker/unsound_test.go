@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -50,6 +51,7 @@ func startTrioWithShortLogs(ctx context.Context, t *testing.T) *trio {
 // Goal: a node whose checkpoints are damaged or gone gets a new copy by itself if the others have
 // everything, and its log alone is no reason to go on as if nothing were missing.
 func TestNodeWithoutSoundCheckpointsStartsAnew(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -78,6 +80,7 @@ func TestNodeWithoutSoundCheckpointsStartsAnew(t *testing.T) {
 // Goal: so does a node whose checkpoints held what a snapshot had brought: its log never had that, and
 // Raft has thrown the snapshot away. Method: it takes no checkpoint of its own after it was filled.
 func TestNodeWithoutWhatASnapshotBroughtStartsAnew(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

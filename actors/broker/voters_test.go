@@ -18,6 +18,7 @@ import (
 	"chronik/actors/broker"
 	"chronik/actors/chaos"
 	"chronik/actors/health/admin"
+	"chronik/internal/tier"
 )
 
 // metaRoles returns the roles of the metadata's replicas by node.
@@ -38,6 +39,7 @@ func metaRoles(c *admin.Cluster) map[int32]string {
 // copy, and what was left of its old one is removed. Method: four nodes, a short
 // patience; two of the founders stop, one after the other.
 func TestAwayVoterOfTheMetadataIsReplaced(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrioWith(t, func(cfg *broker.Config) { cfg.ReplaceVoterAfter = time.Second })
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -105,6 +107,7 @@ func TestAwayVoterOfTheMetadataIsReplaced(t *testing.T) {
 // Goal: a node whose replica of the metadata is removed while it runs, as when it
 // comes back in the moment in which it is replaced, notices it and gets a new copy.
 func TestRunningNodeLearnsThatItsVoterIsReplaced(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -137,6 +140,7 @@ func TestRunningNodeLearnsThatItsVoterIsReplaced(t *testing.T) {
 // Goal: so does a node without a vote that has missed its removal, though it never misses a leader.
 // Method: what the leader sends to it is lost, for too short a time to break the link.
 func TestNodeWithoutAVoteLearnsThatItIsReplaced(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -163,6 +167,7 @@ func TestNodeWithoutAVoteLearnsThatItIsReplaced(t *testing.T) {
 // more have left on its disk, and nothing else. Method: directories in the places
 // of such replicas, and of others.
 func TestR20StrayReplicasAreRemoved(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	cfg := nodeConfig(t)
 	b, err := broker.Start(t.Context(), cfg)
@@ -196,6 +201,7 @@ func TestR20StrayReplicasAreRemoved(t *testing.T) {
 // started again. Method: four nodes, of which two stay away; the third has a shard with
 // both of them, and one of its own.
 func TestNodeServesBesideALostShard(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

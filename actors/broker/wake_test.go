@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 )
 
 const (
@@ -73,6 +74,7 @@ func (w *waiter) roundTrip(ctx context.Context, tb testing.TB) (acked, delivered
 // consumer would wait at most, whether it waits on one partition or on several
 // that lie in different shards.
 func TestOneRecordWakesAWaitingClient(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	for _, partitions := range []int32{1, 12} {
 		t.Run(fmt.Sprint(partitions), func(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"chronik/internal/tier"
 )
 
 // actorFunc is an actor made of functions, for tests.
@@ -71,7 +73,7 @@ func (r *request) failure() error {
 	return err
 }
 
-const waitMax = 4 * time.Minute
+const waitMax = tier.Timeout
 
 // testSystem returns a system that is shut down at the end of the test.
 func testSystem(t testing.TB, opts Options) *System {

@@ -17,6 +17,7 @@ import (
 	"chronik/actors/node/core"
 	"chronik/cluster/raft"
 	"chronik/cluster/replica"
+	"chronik/internal/tier"
 )
 
 const (
@@ -40,6 +41,7 @@ type rig interface {
 // Goal: the model of Raft has those manners of Dragonboat that a node relies on. Method: the same
 // story is played on both, and both have to say the same, which is written down here.
 func TestModelHasTheMannersOfTheEngine(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	want := []string{
 		"a log begins with an entry for each founder: true",

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"chronik/internal/tier"
 	"chronik/wal/invariant"
 )
 
@@ -12,7 +13,7 @@ import (
 // of what clients were told turns out wrong.
 func TestSimulation(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(30) // CI runs more, see make sim
+	seeds := tier.Pick[uint64](t, 10, 30) // CI runs more, see make sim
 	if testing.Short() || invariant.Enabled {
 		seeds = 10
 	}
@@ -44,7 +45,7 @@ func TestSimulation(t *testing.T) {
 // Goal: the same for a single node, which grows or has a second one for a while, and for five.
 func TestOtherSizes(t *testing.T) {
 	t.Parallel()
-	for nodes, seeds := range map[int]uint64{1: 10, 5: 2} {
+	for nodes, seeds := range map[int]uint64{1: tier.Pick[uint64](t, 2, 10), 5: tier.Pick[uint64](t, 1, 2)} {
 		for seed := uint64(1); seed <= seeds; seed++ {
 			r, err := Run(seed, Options{Nodes: nodes})
 			require.NoError(t, err, "%d nodes", nodes)
@@ -56,7 +57,7 @@ func TestOtherSizes(t *testing.T) {
 // Goal: a seed that fails can be run again, step by step.
 func TestSameSeedSameTrace(t *testing.T) {
 	t.Parallel()
-	for seed := uint64(1); seed <= 5; seed++ {
+	for seed := uint64(1); seed <= tier.Pick[uint64](t, 1, 5); seed++ {
 		a, err := Run(seed, Options{})
 		require.NoError(t, err)
 		b, err := Run(seed, Options{})

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/internal/tier"
 	"chronik/protocol/batch"
 )
 
@@ -70,6 +71,7 @@ func cluster(t *testing.T, partitions, records int) (*kfake.Cluster, Config) {
 // Goal: each record comes once and in order, whatever becomes of connections,
 // sessions and leaders. Method: every fifth request meets one of them.
 func TestFaults(t *testing.T) {
+	tier.Integration(t)
 	for seed := range uint64(5) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"chronik/internal/tier"
 )
 
 // repository is a repository with one package, which the gate is run on.
@@ -69,6 +71,7 @@ func work(n int) {
 // Method: a repository grows a benchmark, and then the code that it measures gets
 // dearer in the work tree.
 func TestGate(t *testing.T) {
+	tier.Integration(t)
 	r := &repository{t: t, dir: t.TempDir()}
 	_, err := git(t.Context(), r.dir, "init", "-q", "-b", "main")
 	require.NoError(t, err)

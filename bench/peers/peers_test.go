@@ -16,6 +16,7 @@ import (
 
 	"chronik/bench"
 	"chronik/bench/report"
+	"chronik/internal/tier"
 )
 
 func TestKafkaProperties(t *testing.T) {
@@ -40,6 +41,7 @@ func TestJetStreamConfig(t *testing.T) {
 // Goal: a peer's processes, with their children, are gone after close, and so
 // are their files; also of one that does not end when asked to.
 func TestDaemonsAreStopped(t *testing.T) {
+	tier.Integration(t)
 	dir := t.TempDir()
 	ds := &daemons{dir: filepath.Join(dir, "data")}
 	require.NoError(t, os.Mkdir(ds.dir, 0o700))

@@ -10,11 +10,13 @@ import (
 	"chronik"
 	"chronik/bench"
 	"chronik/bench/report"
+	"chronik/internal/tier"
 )
 
 // Goal: both kinds of load count what was committed, and only that, and read all of it back.
 // Method: short runs against a node.
 func TestTransactions(t *testing.T) {
+	tier.Integration(t)
 	node := chronik.StartTest(t)
 	cfg := bench.Defaults(bench.Produce)
 	cfg.Bootstrap, cfg.Pids = []string{node.Addr()}, func() []int { return []int{os.Getpid()} }

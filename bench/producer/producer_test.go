@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"chronik/internal/tier"
 	"chronik/protocol/batch"
 )
 
@@ -92,6 +93,7 @@ func value(partition, number int) string {
 // brokers do that they may. Method: connections end before and after records are
 // stored, leaders move, answers are lost.
 func TestFaults(t *testing.T) {
+	tier.Integration(t)
 	for seed := range uint64(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
@@ -148,7 +150,7 @@ func TestNoAcks(t *testing.T) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return len(c.logs[0].values) == 100
-	}, 4*time.Minute, time.Millisecond)
+	}, tier.Timeout, time.Millisecond)
 }
 
 // Goal: what the broker refuses for good is told, not repeated.

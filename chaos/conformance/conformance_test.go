@@ -19,6 +19,7 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/serve/handlers"
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -50,7 +51,7 @@ func TestAnswersAreKafkas(t *testing.T) {
 	})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, b.Close(context.Background())) }()
-	got, err := run(b.Addrs().Kafka, 2*time.Minute)
+	got, err := run(b.Addrs().Kafka, tier.Timeout)
 	require.NoError(t, err)
 	if *answers != "" {
 		require.NoError(t, os.WriteFile(*answers, []byte(format(got)), 0o644))

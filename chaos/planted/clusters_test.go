@@ -25,7 +25,7 @@ func TestSimulationFindsBugs(t *testing.T) {
 		return
 	}
 	binary := filepath.Join(t.TempDir(), "simulation.test")
-	build(t, "test", "-c", "-overlay", overlay, "-vet=off", "-ldflags=-w", "-o", binary, "chronik/actors/simulation")
+	build(t, "test", "-c", "-tags=integration", "-overlay", overlay, "-vet=off", "-ldflags=-w", "-o", binary, "chronik/actors/simulation")
 	for _, b := range slices.CompactFunc(slices.Clone(simulated), func(a, b switched) bool { return a.name == b.name }) {
 		t.Run(b.name, func(t *testing.T) {
 			named := "-test.run=^TestNamedSeeds$/^" + b.name + "$"

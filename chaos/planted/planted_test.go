@@ -85,7 +85,7 @@ func overlayOf(t *testing.T, sources map[string]string) string {
 
 // run runs the bug's test on an overlay.
 func (b *bug) run(t *testing.T, overlay string) string {
-	args := []string{"test", "-overlay", overlay, "-vet=off", "-timeout=2m", "-run=^" + b.test + "$", "./" + b.pkg()}
+	args := []string{"test", "-tags=integration", "-overlay", overlay, "-vet=off", "-timeout=2m", "-run=^" + b.test + "$", "./" + b.pkg()}
 	if b.drawn(t) {
 		args = append(args, "-rapid.seed=1", "-rapid.nofailfile", "-rapid.shrinktime=0s") // each time the same, and soon
 	}

@@ -9,11 +9,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"chronik/internal/tier"
 )
 
 // Goal: a soak checks and measures its rounds, and one that is started again goes on
 // where it was. Method: a round of some seconds, and one more in the same directory.
 func TestSoakGoesOn(t *testing.T) {
+	tier.Integration(t)
 	var out bytes.Buffer
 	o := options{total: time.Second, length: 6 * time.Second, dir: t.TempDir(), out: &out}
 	require.NoError(t, run(t.Context(), o), "%s", &out)

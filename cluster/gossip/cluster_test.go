@@ -9,10 +9,12 @@ import (
 
 	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
+
+	"chronik/internal/tier"
 )
 
 // patience is how long a test waits for a condition on a loaded machine.
-const patience = 4 * time.Minute
+const patience = tier.Timeout
 
 // quick is a profile that does all but declare somebody gone, who may be busy.
 func quick() Profile {

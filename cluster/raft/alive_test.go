@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -14,6 +15,7 @@ import (
 // office. Method: each fsync of all nodes takes two and a half times as long, which is
 // more than any timeout that Raft draws, and commands are committed all the same.
 func TestSlowDisksElectNobody(t *testing.T) {
+	tier.Integration(t)
 	const ticks = 100
 	c := newClusterWith(t, func(o *Options) { o.ElectionTicks = ticks })
 	for try := 1; !c.keepsLeader(5 * ticks / 2 * 10 * time.Millisecond); try++ {

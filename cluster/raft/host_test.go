@@ -19,12 +19,13 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
 
+	"chronik/internal/tier"
 	"chronik/wal"
 	"chronik/wal/vfs"
 )
 
 // patience is how long a test waits for what must come.
-const patience = 4 * time.Minute
+const patience = tier.Timeout
 
 // memory is a state machine whose state survives the host, like one with a
 // checkpoint after each entry.

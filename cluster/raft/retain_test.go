@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -100,6 +101,7 @@ func TestLogIsKeptForTheAbsent(t *testing.T) {
 // Goal: a node that has installed a snapshot gives back its room also if the disk is full to the last
 // byte. Method: the disk refuses what takes the snapshot's place for a while.
 func TestInstalledSnapshotGoesFromFullDisk(t *testing.T) {
+	tier.Integration(t)
 	var full []*vfs.Injected
 	c := newClusterWith(t, func(o *Options) {
 		steady(o)

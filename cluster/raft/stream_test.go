@@ -9,6 +9,8 @@ import (
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
 	"github.com/stretchr/testify/require"
+
+	"chronik/internal/tier"
 )
 
 // forget lets go of the log on all running nodes.
@@ -189,6 +191,7 @@ func TestSnapshotSurvivesCrashes(t *testing.T) {
 // TestSnapshotIsRetried fails streams on both sides. Between the two nodes
 // votes and heartbeats go on: nobody is elected.
 func TestSnapshotIsRetried(t *testing.T) {
+	tier.Integration(t)
 	c := newClusterWith(t, func(o *Options) { o.ElectionTicks = 200 }) // less than the failures take
 	away, leader := c.laggard(6 << 20)
 	term := c.nodes[leader].host.Leader(testShard, leader).Term

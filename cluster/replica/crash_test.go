@@ -13,6 +13,7 @@ import (
 	"chronik/cluster/entry"
 	"chronik/cluster/raft"
 	"chronik/cluster/shardfsm"
+	"chronik/internal/tier"
 	"chronik/protocol/batch"
 	"chronik/wal"
 	"chronik/wal/invariant"
@@ -35,6 +36,9 @@ func stride(n int) int {
 	}
 	return 1
 }
+
+// sampled is stride for a test that also takes only one of n in the quick tier.
+func sampled(t testing.TB, n int) int { return tier.Pick(t, n, stride(n)) }
 
 var errStopped = errors.New("stopped half-way")
 

@@ -94,7 +94,7 @@ func TestMetaRecoverCrashAtEveryOperation(t *testing.T) {
 	h, _ := openMeta(t, base)
 	require.NoError(t, rafttest.Install(h.log, 1, 1, 9, 7))
 	require.NoError(t, h.log.Close())
-	for k := 1; ; k += stride(5) {
+	for k := 1; ; k += sampled(t, 5) {
 		mem := base.Clone()
 		h, index := openMeta(t, mem)
 		require.Less(t, index, uint64(7))

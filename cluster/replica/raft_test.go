@@ -11,11 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/cluster/raft"
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
 // patience is how long a test waits for what must come.
-const patience = 4 * time.Minute
+const patience = tier.Timeout
 
 // journal is the replica's state machine and notes what Raft delivers to it.
 type journal struct {

@@ -209,7 +209,7 @@ func TestRecoverCrashAtEveryOperation(t *testing.T) {
 				images = append(images, snapshot)
 			}
 			for _, image := range images {
-				for k := 1; ; k += stride(5) {
+				for k := 1; ; k += sampled(t, 5) {
 					what := fmt.Sprintf("seed %d, %d entries, %d bytes, crash at %d, torn %v", seed, has, len(image), k, torn)
 					if through := crashRecovery(t, mem.Clone(), leader, image, k, torn, last+3, what); through {
 						require.Greater(t, k, 10)

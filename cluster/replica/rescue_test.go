@@ -48,7 +48,7 @@ func TestR20RescueDataCrashAtEveryOperation(t *testing.T) {
 		last := entries[len(entries)-1].Index
 		for _, applied := range []int{0, len(entries) / 2} {
 			base := logged(t, rng, seed, entries, applied)
-			for k, through := 1, false; !through; k += stride(5) {
+			for k, through := 1, false; !through; k += sampled(t, 5) {
 				what := fmt.Sprintf("seed %d, %d applied, crash at %d", seed, applied, k)
 				mem := base.Clone()
 				h := makeHost(t, rng, mem)

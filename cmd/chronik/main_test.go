@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"chronik/internal/tier"
 )
 
 // result is what one command line did.
@@ -93,7 +95,7 @@ func produce(t *testing.T, c *kfake.Cluster, records ...*kgo.Record) {
 }
 
 // waitMax is how long a test waits for what must come.
-const waitMax = 8 * time.Minute
+const waitMax = tier.Timeout
 
 // eventually waits for a condition.
 func eventually(t *testing.T, what string, cond func() bool) {

@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
+	"chronik/internal/tier"
 	"chronik/wal"
 	"chronik/wal/checkpoint"
 )
@@ -115,7 +116,7 @@ func runCommand(t *testing.T, cmd *exec.Cmd, in string) result {
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(in), &out, &errOut
 	err := cmd.Start()
 	if err == nil {
-		hangs := time.AfterFunc(5*time.Minute, func() { _ = cmd.Process.Signal(syscall.SIGQUIT) }) // it prints where
+		hangs := time.AfterFunc(tier.Timeout, func() { _ = cmd.Process.Signal(syscall.SIGQUIT) }) // it prints where
 		err = cmd.Wait()
 		hangs.Stop()
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/internal/tier"
 )
 
 // maxClientMs is what the client's nanoseconds can hold, in ms.
@@ -114,7 +116,7 @@ func capture(t *testing.T, records []*kgo.Record, opts ...kgo.Opt) []Batch {
 	client, err := kgo.NewClient(opts...)
 	require.NoError(t, err)
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), tier.Timeout)
 	defer cancel()
 	require.NoError(t, client.ProduceSync(ctx, records...).FirstErr())
 	mu.Lock()

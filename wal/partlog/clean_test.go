@@ -330,7 +330,7 @@ func TestR10CrashWhileCleaning(t *testing.T) {
 		"power loss": (*vfs.Mem).Crash, "torn": (*vfs.Mem).CrashTorn, "kill": (*vfs.Mem).Kill,
 	} {
 		t.Run(name, func(t *testing.T) {
-			for k := 1; ; k += stride(3) {
+			for k := 1; ; k += sampled(t, 3) {
 				mem := vfs.NewMem(uint64(k))
 				fault := vfs.NewFault(mem)
 				r := newCleanRig(t, mem)

@@ -65,7 +65,7 @@ func TestR10CrashAtEveryOperation(t *testing.T) {
 		for _, keep := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s/keep=%t", name, keep), func(t *testing.T) {
 				t.Parallel()
-				for k := 1; ; k += stride(5) {
+				for k := 1; ; k += sampled(t, 5) {
 					if !crashAt(t, k, keep, crash) {
 						t.Logf("less than %d operations", k)
 						break
@@ -394,7 +394,7 @@ func TestResolveChain(t *testing.T) {
 // second one at operation 1, 2, ... of open, first reads, replay and flush.
 func TestR10CrashDuringRecovery(t *testing.T) {
 	for _, first := range []int{60, 120, 150, 200, 240} {
-		for k, again := 1, true; again; k += stride(3) {
+		for k, again := 1, true; again; k += sampled(t, 3) {
 			again = crashTwice(t, first, k)
 		}
 	}

@@ -108,7 +108,7 @@ func TestEveryOperationIsRefusedOnce(t *testing.T) {
 				t.Parallel()
 				n := 1
 				for refuseOnce(t, c.rule, n, keep) {
-					n += c.step * stride(10)
+					n += c.step * sampled(t, 10)
 				}
 				t.Logf("less than %d operations", n)
 			})
@@ -154,7 +154,7 @@ func refuseOnce(t *testing.T, rule vfs.Rule, n int, keep bool) bool {
 // the store is opened on a sound one, everything is there.
 func TestDiskThatRefusesAgainAndAgain(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(400 / stride(6)) {
+	for seed := range uint64(400 / sampled(t, 6)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { refuseAtRandom(t, seed) })
 	}
 }

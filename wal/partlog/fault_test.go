@@ -64,7 +64,7 @@ func TestR12SyncErrorIsFinal(t *testing.T) {
 // torn; then flush again and reopen.
 func TestFullDiskIsNotFinal(t *testing.T) {
 	for _, torn := range []bool{false, true} {
-		for n := 1; ; n += stride(4) {
+		for n := 1; ; n += sampled(t, 4) {
 			mem := vfs.NewMem(1)
 			fault := vfs.NewFault(mem)
 			r := newRig(t, mem, fault)
@@ -233,7 +233,7 @@ func TestFlippedBitIsNeverServed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for at := int64(0); at < info.Size; at += int64(stride(7)) {
+		for at := int64(0); at < info.Size; at += int64(sampled(t, 7)) {
 			bit := int(at*7+3) % 8
 			damaged := checkFlip(t, r, mem.Clone(), path, at, bit)
 			if index := strings.HasSuffix(path, "index"); damaged && index {

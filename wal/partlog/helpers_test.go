@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"chronik/internal/tier"
 	"chronik/protocol/batch"
 	"chronik/wal/invariant"
 	"chronik/wal/vfs"
@@ -270,6 +271,9 @@ func stride(n int) int {
 	}
 	return 1
 }
+
+// sampled is stride for a test that also takes only one of n in the quick tier.
+func sampled(t testing.TB, n int) int { return tier.Pick(t, n, stride(n)) }
 
 // fataler is what checks need of *testing.T and *rapid.T.
 type fataler interface {

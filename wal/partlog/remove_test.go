@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -52,7 +53,7 @@ func TestRemovalWaitsForReadersOnce(t *testing.T) {
 	}()
 	select {
 	case <-removed:
-	case <-time.After(4 * time.Minute):
+	case <-time.After(tier.Timeout):
 		t.Error("the removal waits for a reader that came after it began")
 	}
 	close(hung)

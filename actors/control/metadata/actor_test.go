@@ -13,6 +13,7 @@ import (
 	"chronik/actors/shards/commit"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/raft"
+	"chronik/internal/tier"
 )
 
 // scripted is a metadata shard that does what the test says.
@@ -237,7 +238,7 @@ func TestClientBringsTheResult(t *testing.T) {
 	client := metadata.NewClient(ref, runtime.Goroutines{})
 	_, err = client.Propose(context.Background(), &metafsm.RegisterBroker{})
 	require.ErrorContains(t, err, "deadline")
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	res, err := client.Propose(ctx, &metafsm.RegisterBroker{Name: "n"})
 	require.NoError(t, err)

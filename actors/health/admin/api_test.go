@@ -9,12 +9,12 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/health/admin"
+	"chronik/internal/tier"
 )
 
 func serve(t *testing.T, opts admin.Options) string {
@@ -27,7 +27,7 @@ func serve(t *testing.T, opts admin.Options) string {
 	served := make(chan error, 1)
 	go func() { served <- s.Serve() }()
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
+		ctx, cancel := context.WithTimeout(context.Background(), tier.Timeout)
 		defer cancel()
 		require.NoError(t, s.Close(ctx))
 		require.NoError(t, <-served)

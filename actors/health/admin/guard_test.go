@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/health/admin"
+	"chronik/internal/tier"
 )
 
 // Goal: a page of another site is refused, whatever name it gives itself, and everybody who can
@@ -72,6 +73,7 @@ func TestAdminAnswersToItsOwnNames(t *testing.T) {
 // Goal: connections that somebody forgot have an end, and keep nobody out meanwhile. Method:
 // twice as many as there may be, and then a request.
 func TestForgottenConnectionsKeepNobodyOut(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	const most = 4
 	url := serve(t, admin.Options{ConnsMax: most})
@@ -82,7 +84,7 @@ func TestForgottenConnectionsKeepNobodyOut(t *testing.T) {
 		defer c.Close()
 		forgotten = append(forgotten, c)
 	}
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 4 * time.Minute}
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: tier.Timeout}
 	require.Eventually(t, func() bool {
 		resp, err := client.Get(url + "/ready")
 		if err != nil {
@@ -90,9 +92,9 @@ func TestForgottenConnectionsKeepNobodyOut(t *testing.T) {
 		}
 		resp.Body.Close()
 		return resp.StatusCode == http.StatusOK
-	}, 4*time.Minute, 50*time.Millisecond)
+	}, tier.Timeout, 50*time.Millisecond)
 	for _, c := range forgotten {
-		require.NoError(t, c.SetDeadline(time.Now().Add(4*time.Minute)))
+		require.NoError(t, c.SetDeadline(time.Now().Add(tier.Timeout)))
 		_, err := c.Read(make([]byte, 1))
 		require.Error(t, err, "the node closes what says nothing")
 		require.NotErrorIs(t, err, os.ErrDeadlineExceeded)

@@ -19,6 +19,7 @@ import (
 	"chronik/actors/peers/discovery"
 	"chronik/actors/runtime"
 	"chronik/cluster/gossip"
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -414,7 +415,7 @@ func openReal(t *testing.T, name, dir string, epoch uint64, seeds ...string) *re
 
 func (n *real) close(t *testing.T) {
 	n.closed.Do(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
+		ctx, cancel := context.WithTimeout(context.Background(), tier.Timeout)
 		defer cancel()
 		require.NoError(t, n.d.Close(ctx))
 		require.NoError(t, n.g.Shutdown())
@@ -431,13 +432,14 @@ func wholeReal(t *testing.T, alive int, nodes ...*real) {
 			}
 		}
 		return true
-	}, 4*time.Minute, 5*time.Millisecond)
+	}, tier.Timeout, 5*time.Millisecond)
 }
 
 // TestRealNodesFindEachOther over real gossip: they meet, are partitioned, find
 // each other again by rejoining alone, and after a restart without any seed by
 // what they remember.
 func TestRealNodesFindEachOther(t *testing.T) {
+	tier.Integration(t)
 	dir := t.TempDir()
 	a := openReal(t, "a", dir, 1)
 	b := openReal(t, "b", dir, 1, a.g.Addr())
@@ -465,5 +467,5 @@ func TestRealNodesFindEachOther(t *testing.T) {
 	require.Eventually(t, func() bool {
 		addr, _ := a.d.Resolve("c")
 		return addr == "c:2"
-	}, 4*time.Minute, 5*time.Millisecond)
+	}, tier.Timeout, 5*time.Millisecond)
 }

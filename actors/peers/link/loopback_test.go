@@ -18,10 +18,11 @@ import (
 
 	"chronik/actors/runtime"
 	"chronik/cluster/raft"
+	"chronik/internal/tier"
 )
 
 // patience is how long a test waits for what must come.
-const patience = 4 * time.Minute
+const patience = tier.Timeout
 
 // town resolves names for the nodes of a test.
 type town struct {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/runtime"
+	"chronik/internal/tier"
 	"chronik/wal/invariant"
 )
 
@@ -17,12 +18,12 @@ type Run struct {
 	Err    error          // what must not be
 }
 
-// Seeds runs the first seeds: so many, or only a few where each takes ten times as long, as
-// with the race detector. What is named after run must happen in one of them at least: else
-// they do not test what they are for.
+// Seeds runs the first many seeds, or the first few in the quick tier and in slow builds such as
+// those with the race detector. Each event in happens must occur in at least one run: otherwise
+// the seeds do not cover what they are meant to test.
 func Seeds(t *testing.T, many, few uint64, run func(seed uint64) Run, happens ...string) {
 	t.Helper()
-	if testing.Short() || invariant.Enabled {
+	if few < many && tier.Pick(t, true, testing.Short() || invariant.Enabled) {
 		many = few
 	}
 	total := make(map[string]int)

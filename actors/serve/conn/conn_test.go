@@ -10,10 +10,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
+
+	"chronik/internal/tier"
 )
 
 // patience is how long a test waits for what must come.
-const patience = 4 * time.Minute
+const patience = tier.Timeout
 
 type handlerFunc func(r *Request) error
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"chronik/internal/tier"
 	"chronik/protocol"
 )
 
@@ -68,6 +69,7 @@ func TestTooMuchOfStoppedRequestsIsGivenUp(t *testing.T) {
 // Goal: no more requests of a client are read while it does not read its answers, and it is
 // let go if it never does. Method: requests with long answers.
 func TestUnreadAnswers(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	const answer = 64 << 20 // more than sockets take
 	served := make(chan struct{}, 10)
@@ -91,6 +93,7 @@ func TestUnreadAnswers(t *testing.T) {
 // Goal: a connection ends with its client, also while a request waits, and without requests
 // after a time. Method: the connections that the server counts.
 func TestConnectionsEndWithTheirClients(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	waiting := make(chan *Request, 2)
 	addr, budget := serve(t, Options{ConnsMax: 1, IdleTimeout: time.Second}, func(r *Request) error {
@@ -137,6 +140,7 @@ func TestConnectionsEndWithTheirClients(t *testing.T) {
 // others are served meanwhile. Method: clients that read nothing, more of them than there is
 // room for, beside one that does.
 func TestUnreadAnswersGiveWayToOthers(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	const answer = 12 << 20 // more than sockets take
 	var awaited atomic.Pointer[Request]

@@ -12,6 +12,7 @@ import (
 	"chronik/actors/control/leaders"
 	"chronik/actors/shards/partition"
 	"chronik/cluster/metafsm"
+	"chronik/internal/tier"
 )
 
 // Goal: an answer that would name no leader waits for the next leader, and for
@@ -36,7 +37,7 @@ func TestAnswersWaitForTheNextLeader(t *testing.T) {
 			t.Helper()
 			select {
 			case <-c:
-			case <-time.After(4 * time.Minute):
+			case <-time.After(tier.Timeout):
 				t.Fatal(what)
 			}
 		}

@@ -27,6 +27,7 @@ import (
 	"chronik/actors/serve/conn"
 	"chronik/actors/serve/login"
 	"chronik/cluster/metafsm"
+	"chronik/internal/tier"
 	"chronik/protocol"
 	"chronik/protocol/scram"
 )
@@ -405,6 +406,7 @@ func TestDeletedUsersAreOut(t *testing.T) {
 // Goal: hundreds of clients that try passwords again and again keep nobody waiting who is in, nor
 // who logs in with the right one.
 func TestWrongPasswordsKeepNobodyWaiting(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	h := open(t, 0)
 	in := h.guest()

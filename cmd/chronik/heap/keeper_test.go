@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"chronik/internal/tier"
 )
 
 const (
@@ -33,7 +35,7 @@ func use(t *testing.T) {
 // requireGoal waits until the heap may grow to what the blocks needed.
 func requireGoal(t *testing.T) {
 	t.Helper()
-	require.Eventually(t, func() bool { return goal() >= blocks*blockBytes*5/4 }, 4*time.Minute, time.Millisecond,
+	require.Eventually(t, func() bool { return goal() >= blocks*blockBytes*5/4 }, tier.Timeout, time.Millisecond,
 		"the goal follows what is in use")
 }
 
@@ -79,7 +81,7 @@ func TestMemoryIsGivenBackInSteps(t *testing.T) {
 	start(t, 8<<20, 5*time.Millisecond, 0)
 	use(t)
 	runtime.GC()
-	require.Eventually(t, func() bool { return retained() < 2*ballastBytes }, 2*time.Minute, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return retained() < 2*ballastBytes }, tier.Timeout, 10*time.Millisecond)
 }
 
 // Goal: a node that needs more than its budget does not spend its time on collecting garbage.
@@ -89,8 +91,8 @@ func TestLimitLeavesRoomForGarbage(t *testing.T) {
 	start(t, 8<<20, 5*time.Millisecond, limit)
 	held := make([]byte, 2*limit)
 	runtime.GC()
-	require.Eventually(t, func() bool { return debug.SetMemoryLimit(-1) >= int64(len(held))+leastGarbage }, 4*time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return debug.SetMemoryLimit(-1) >= int64(len(held))+leastGarbage }, tier.Timeout, time.Millisecond)
 	runtime.KeepAlive(held)
 	runtime.GC()
-	require.Eventually(t, func() bool { return debug.SetMemoryLimit(-1) == limit }, 4*time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return debug.SetMemoryLimit(-1) == limit }, tier.Timeout, time.Millisecond)
 }

@@ -153,7 +153,8 @@ func (c *Coordinator) deleteStep(g *group, done completion) {
 }
 
 // offsetDelete handles OffsetDelete v0 (KIP-496): offsets of topics that the
-// group does not read any more.
+// group does not read any more. The tombstone also removes offsets that are pending in a
+// transaction, so that its commit does not bring them back.
 func (c *Coordinator) offsetDelete(call Call, r *kmsg.OffsetDeleteRequest) {
 	resp := kmsg.NewPtrOffsetDeleteResponse()
 	resp.Version = r.Version
@@ -184,7 +185,8 @@ func (c *Coordinator) offsetDelete(call Call, r *kmsg.OffsetDeleteRequest) {
 			rp.Partition = t.Partitions[j].Partition
 			rp.ErrorCode = c.checkCommit(topic, code, rp.Partition, nil)
 			tp := TopicPartition{t.Topic, rp.Partition}
-			if _, ok := c.state.Offset(g.id, tp); ok && rp.ErrorCode == codeNone {
+			_, committed := c.state.Offset(g.id, tp)
+			if rp.ErrorCode == codeNone && (committed || c.state.Unstable(g.id, tp)) {
 				records = append(records, offsetTombstone(g.id, tp))
 			}
 			rt.Partitions = append(rt.Partitions, rp)

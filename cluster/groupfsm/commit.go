@@ -26,6 +26,9 @@ type committer struct {
 // admit checks that a commit may be made and returns its group. The simple
 // groups of clients that manage partitions themselves come into being here.
 func (c *Coordinator) admit(who committer, nowMs int64) (*group, int16) {
+	if !storable(who.group) {
+		return nil, codeInvalidGroupID
+	}
 	g := c.lookup(who.group, nowMs)
 	if g == nil {
 		if who.generation >= 0 {
@@ -201,7 +204,7 @@ func (c *Coordinator) checkCommit(topic resolved, code int16, partition int32, m
 		return code
 	case partition < 0 || partition >= topic.partitions:
 		return codeUnknownTopicOrPartition
-	case javaLen(deref(metadata)) > c.cfg.MaxMetadataBytes:
+	case javaLen(deref(metadata)) > c.cfg.MaxMetadataBytes || !storable(deref(metadata)):
 		return codeOffsetMetadataTooLarge
 	default:
 		return codeNone

@@ -31,6 +31,7 @@ const (
 	codeRebalanceInProgress      int16 = 27
 	codeInvalidCommitOffsetSize  int16 = 28
 	codeUnsupportedVersion       int16 = 35
+	codeInvalidRequest           int16 = 42
 	codeKafkaStorageError        int16 = 56
 	codeNonEmptyGroup            int16 = 68
 	codeGroupIDNotFound          int16 = 69

@@ -309,6 +309,20 @@ func (g *group) subscribes(topic string) bool {
 	return false
 }
 
+// resubscribed reports whether a consumer subscribes to other topics than before. The rest of
+// its metadata, such as owned partitions, changes with every restart and does not count.
+// Neither does metadata that cannot be decoded.
+func (g *group) resubscribed(before, now *member) bool {
+	var a, b kmsg.ConsumerMemberMetadata
+	if g.protocolType != consumerProtocolType ||
+		a.ReadFrom(before.metadata(g.protocol)) != nil || b.ReadFrom(now.metadata(g.protocol)) != nil {
+		return false
+	}
+	slices.Sort(a.Topics)
+	slices.Sort(b.Topics)
+	return !slices.Equal(slices.Compact(a.Topics), slices.Compact(b.Topics))
+}
+
 // snapshotMetadata is what the log will say about the group's generation,
 // with the given assignment per member.
 func (g *group) snapshotMetadata(assignment func(*member) []byte) *Metadata {

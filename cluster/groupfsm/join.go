@@ -1,6 +1,9 @@
 package groupfsm
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -15,13 +18,8 @@ const (
 // joinGroup handles JoinGroup v0-v9.
 func (c *Coordinator) joinGroup(call Call, r *kmsg.JoinGroupRequest) {
 	p := parked{token: call.Token, version: r.Version}
-	session := int64(r.SessionTimeoutMillis)
-	switch {
-	case r.Group == "":
-		c.joinError(p, r.MemberID, codeInvalidGroupID)
-		return
-	case session < c.cfg.MinSessionTimeout.Milliseconds() || session > c.cfg.MaxSessionTimeout.Milliseconds():
-		c.joinError(p, r.MemberID, codeInvalidSessionTimeout)
+	if code := c.checkJoin(r); code != codeNone {
+		c.joinError(p, r.MemberID, code)
 		return
 	}
 	g := c.lookup(r.Group, call.NowMs)
@@ -51,6 +49,31 @@ func (c *Coordinator) joinGroup(call Call, r *kmsg.JoinGroupRequest) {
 	}
 }
 
+// checkJoin returns the error of a request that no group can accept.
+func (c *Coordinator) checkJoin(r *kmsg.JoinGroupRequest) int16 {
+	session := int64(r.SessionTimeoutMillis)
+	longName := func(p kmsg.JoinGroupRequestProtocol) bool { return !storable(p.Name) }
+	switch {
+	case r.Group == "" || !storable(r.Group):
+		return codeInvalidGroupID
+	case session < c.cfg.MinSessionTimeout.Milliseconds() || session > c.cfg.MaxSessionTimeout.Milliseconds():
+		return codeInvalidSessionTimeout
+	case !storable(deref(r.InstanceID)) || !storable(r.ProtocolType) || slices.ContainsFunc(r.Protocols, longName):
+		return codeInvalidRequest
+	default:
+		return codeNone
+	}
+}
+
+// newMemberID joins a client or instance id and a unique suffix. It shortens the
+// prefix if the result would not fit into the group's record.
+func newMemberID(prefix, unique string) string {
+	if room := maxStringBytes - len(unique) - 1; len(prefix) > room {
+		prefix = strings.ToValidUTF8(prefix[:room], "")
+	}
+	return prefix + "-" + unique
+}
+
 // accepts tells if the group has room. While it rebalances the members that
 // have joined count, so that the last ones to come are the ones left out.
 func (c *Coordinator) accepts(g *group, memberID string) bool {
@@ -71,7 +94,7 @@ func (c *Coordinator) joinNew(g *group, call Call, r *kmsg.JoinGroupRequest, ps 
 	if r.InstanceID != nil {
 		prefix = *r.InstanceID
 	}
-	id := prefix + "-" + call.Unique
+	id := newMemberID(prefix, call.Unique)
 	if r.InstanceID != nil {
 		if old := g.member(g.static[*r.InstanceID]); old != nil {
 			c.replaceStatic(g, old, id, call, r, ps)
@@ -175,8 +198,9 @@ func (c *Coordinator) updateMember(g *group, m *member, call Call, r *kmsg.JoinG
 }
 
 // replaceStatic lets a restarted static member take its old place under a new
-// id (KIP-345). The old id is fenced. If the group is stable and the choice of
-// protocol does not change, there is no rebalance; the new id is written.
+// id (KIP-345). The old id is fenced. If the group is stable and neither the selected
+// protocol nor the member's topics change, there is no rebalance; the new id is written.
+// Kafka ignores the topics, and leaves new ones unassigned (KAFKA-12759).
 func (c *Coordinator) replaceStatic(g *group, m *member, id string, call Call, r *kmsg.JoinGroupRequest, ps []protocol) {
 	oldLeader, before := g.leader, *m
 	c.replyJoinError(m, m.id, codeFencedInstanceID)
@@ -184,7 +208,7 @@ func (c *Coordinator) replaceStatic(g *group, m *member, id string, call Call, r
 	g.rename(m, id)
 	m.clientID, m.clientHost, m.isNew = call.ClientID, call.ClientHost, false
 	c.updateMember(g, m, call, r, ps)
-	if g.state != Stable || g.selectProtocol() != g.protocol {
+	if g.state != Stable || g.selectProtocol() != g.protocol || g.resubscribed(&before, m) {
 		c.rebalanceFor(g, m, call.NowMs)
 		return
 	}

@@ -2,6 +2,7 @@ package groupfsm
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -22,6 +23,12 @@ const (
 // expireTag is our tag for the expire timestamp in an offset's value, 8 bytes: the versions
 // with a topic id have no field for it. Kafka, which gives its tags from 0 on, passes over it.
 const expireTag = 10_000
+
+// maxStringBytes is the longest string that a record can hold: its length has 16 bits.
+// Flexible request versions can carry longer ones, so each is checked before it is accepted.
+const maxStringBytes = math.MaxInt16
+
+func storable(s string) bool { return len(s) <= maxStringBytes }
 
 // Record is one record for the __consumer_offsets partition.
 type Record struct {

@@ -139,7 +139,7 @@ func (m *Machine) admit(e *entry.Entry, out *Result) bool {
 		if at.Seq != 0 || !m.pos.before(at) || at.Term == 0 || at.Term > math.MaxInt32 {
 			return false
 		}
-		out.Fenced, out.Previous = true, m.pos
+		out.Fenced, out.Previous, out.TimeMs = true, m.pos, m.timeMs
 		m.pos = at
 		return true
 	}

@@ -64,6 +64,9 @@ type Result struct {
 	// at or before Previous will never apply (rule R3).
 	Fenced   bool
 	Previous Position
+	// TimeMs is set with Fenced: the machine's time before the entry. The new leader
+	// continues LogAppendTime from there.
+	TimeMs int64
 
 	Items   []ItemResult // one per item, in order; empty unless Applied
 	Aborted []AbortedRow // rows for the transaction indexes, in order

@@ -160,6 +160,7 @@ type Applied struct {
 type AppliedEntry struct {
 	Term    uint64
 	Seq     uint64
+	TimeMs  int64 // see shardfsm.Result
 	Run     uint32
 	Outcome shardfsm.Outcome
 	Fenced  bool // the entry started a run
@@ -191,7 +192,7 @@ func NewApplied() *Applied {
 // Add copies one machine result into the message.
 func (m *Applied) Add(res *shardfsm.Result) {
 	e := AppliedEntry{
-		Term: res.Term, Seq: res.Seq, Run: res.Run, Outcome: res.Outcome, Fenced: res.Fenced,
+		Term: res.Term, Seq: res.Seq, Run: res.Run, Outcome: res.Outcome, Fenced: res.Fenced, TimeMs: res.TimeMs,
 		first: len(m.items), count: len(res.Items),
 	}
 	for i := range res.Items {

@@ -119,6 +119,7 @@ type Queue struct {
 	seq   uint64
 	token uint64
 	full  bool // the disk is nearly full
+	clock appendClock
 
 	lanes    lanes
 	flights  []*flight     // in the order of proposal
@@ -285,7 +286,9 @@ func (q *Queue) build(ctx *runtime.Context) *flight {
 				flags |= entry.FlagStrictSequence
 			}
 			item := entry.Append{Partition: op.Partition, Flags: flags, Guard: op.Guard, Batch: op.Batch}
-			op.Lane.expected.stamp(q.builder.AddAppendItem(item), op)
+			b := q.builder.AddAppendItem(item)
+			op.Lane.expected.stamp(b, op)
+			q.clock.stamp(b)
 		} else {
 			q.addControl(ctx, op.Control)
 		}
@@ -298,8 +301,9 @@ func (q *Queue) build(ctx *runtime.Context) *flight {
 // memory of its own, where it stays: it is what Raft, links and tails refer to.
 func (q *Queue) begin(ctx *runtime.Context, f *flight, size int) {
 	h := entry.Header{Term: f.term, Run: f.run, Seq: f.seq}
+	nowMs := q.clock.advance(ctx.Now().UnixMilli(), f.ops)
 	if q.opts.Doubtful == nil || !q.opts.Doubtful() {
-		h.TimeMs = ctx.Now().UnixMilli()
+		h.TimeMs = nowMs
 	}
 	q.builder.Begin(raft.NewCommand(entry.HeaderSize+size), h)
 }
@@ -553,6 +557,7 @@ func (q *Queue) complete(f *flight, items []AppliedItem) {
 // fenceApplied settles every flight before the fence: it is not applied, so
 // it never will be.
 func (q *Queue) fenceApplied(ctx *runtime.Context, e *AppliedEntry) {
+	q.clock.noteShard(e.TimeMs)
 	if e.Term > q.term {
 		// Another node leads, although Raft's news of it is still on its way.
 		// What would be proposed from here on in the old term is refused, with

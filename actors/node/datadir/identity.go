@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"slices"
 
 	"chronik/actors/control/formation"
 	"chronik/wal"
@@ -75,7 +76,7 @@ func (d *Dir) loadIdentity() error {
 			return err
 		}
 		for _, n := range names {
-			if n != lockFile && n != SecureDir && n != IdentityFile+".tmp" && !isForeign(n) {
+			if n != lockFile && n != SecureDir && n != IdentityFile+".tmp" && !isForeign(n) && !d.isEmptyVolume(n) {
 				return fmt.Errorf("%s holds %s but no %s: it is not a chronik data directory, or has lost that file: put it back, or start with an empty directory if other nodes have copies", d.Path, n, IdentityFile)
 			}
 		}
@@ -88,6 +89,16 @@ func (d *Dir) loadIdentity() error {
 		}
 	}
 	return d.countStart()
+}
+
+// isEmptyVolume reports whether name is one of the node's own subdirectories and holds no data, as
+// the mount point of a new volume does.
+func (d *Dir) isEmptyVolume(name string) bool {
+	if name != LogDir && name != RaftDir && name != replicasDir {
+		return false
+	}
+	names, err := d.FS.List(d.Join(name))
+	return err == nil && !slices.ContainsFunc(names, func(n string) bool { return !isForeign(n) })
 }
 
 // countStart gives this start its boot epoch. The other nodes will know of it, so the next start has to,

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -64,6 +65,9 @@ and Java's clients and one for those that build on librdkafka.
 			if err != nil {
 				return err
 			}
+			if err := made.bundle.SetHosts(hostsIn(brokers)); err != nil {
+				return usagef("--bootstrap: %w", err)
+			}
 			raw, err := made.bundle.Encode()
 			if err == nil {
 				err = secure.Write(made.Bundle, raw)
@@ -88,10 +92,20 @@ others    %s, for librdkafka
 	}
 	f := cmd.Flags()
 	f.StringVar(&dir, "dir", "chronik-secure", "`directory` for the files")
-	f.StringVarP(&bootstrap, "bootstrap", "b", defaultBootstrap, "brokers that clients will connect to, HOST[:PORT],...")
+	f.StringVarP(&bootstrap, "bootstrap", "b", defaultBootstrap, "addresses that clients connect to, HOST[:PORT],...; every node's certificate includes these hosts")
 	f.StringVar(&admin, "admin", firstAdmin, "`name` of the first user")
 	f.BoolVar(&asJSON, "json", false, "print one JSON object")
 	return cmd
+}
+
+// hostsIn returns the hosts of addresses of the form host:port.
+func hostsIn(addrs []string) (hosts []string) {
+	for _, addr := range addrs {
+		if host, _, err := net.SplitHostPort(addr); err == nil {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
 }
 
 var plainName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,100}$`)

@@ -32,6 +32,8 @@ type rest struct {
 	GossipKey []byte `json:"gossip_key"` // AES
 	Admin     string `json:"admin"`      // the first user
 	Keys      []keys `json:"keys"`       // of the first user's password
+	// Hosts are in the certificate of every node. Earlier versions ignore them.
+	Hosts []string `json:"hosts,omitempty"`
 }
 
 type keys struct {
@@ -169,6 +171,16 @@ func (b *Bundle) FirstUserSeed() metafsm.Secret {
 	seed := hmac.New(sha256.New, b.rest.GossipKey)
 	seed.Write([]byte("first user"))
 	return metafsm.Secret(seed.Sum(nil))
+}
+
+// SetHosts sets the names and addresses that every node's certificate includes, such as those of
+// a load balancer or a Kubernetes service. It fails if a certificate cannot hold them.
+func (b *Bundle) SetHosts(hosts []string) error {
+	if _, err := b.issue(namesOf(hosts)); err != nil {
+		return err
+	}
+	b.rest.Hosts = hosts
+	return nil
 }
 
 // Admin returns the name of the first user.

@@ -67,9 +67,9 @@ func namesOf(hosts []string) (n names) {
 
 // Open makes what the node in dir needs. Its bundle is the one that is there already, or else
 // the one given, which may then go. hosts are the names and addresses by which clients
-// reach the node.
+// reach the node; its certificate also has those of the bundle.
 func Open(dir string, given *Bundle, hosts []string) (*Node, error) {
-	n := &Node{dir: dir, bundle: given, hosts: namesOf(hosts)}
+	n := &Node{dir: dir, bundle: given}
 	paths := PathsIn(dir)
 	switch own, err := Read(paths.Bundle); {
 	case err == nil:
@@ -90,6 +90,7 @@ func Open(dir string, given *Bundle, hosts []string) (*Node, error) {
 			return nil, err
 		}
 	}
+	n.hosts = namesOf(slices.Concat(hosts, n.bundle.rest.Hosts))
 	keys := base64.StdEncoding.EncodeToString(n.bundle.rest.GossipKey) + "\n"
 	if err := errors.Join(Write(paths.Authority, n.bundle.Authority()), Write(paths.GossipKeys, []byte(keys))); err != nil {
 		return nil, err
@@ -111,12 +112,16 @@ func Read(path string) (*Bundle, error) {
 	return b, nil
 }
 
-// Write replaces a file at once and durably, for its owner's eyes only: without its bundle, a node
-// that lost its power could not start again.
+// Write replaces a file atomically and durably, readable only by its owner. A file that already has
+// this content and belongs to another user keeps its mode: the node may run under a new user id and
+// have access through its group.
 func Write(path string, raw []byte) error {
 	old, err := os.ReadFile(path)
 	if err == nil && bytes.Equal(old, raw) {
-		return os.Chmod(path, 0o600)
+		if err := os.Chmod(path, 0o600); !errors.Is(err, fs.ErrPermission) {
+			return err
+		}
+		return nil
 	}
 	f, err := os.CreateTemp(filepath.Dir(path), ".new-*") // with 0600
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"chronik/wal/vfs"
 )
 
-// rivalAfter is how long the member whose place a node is to take may go on running before
-// it is another node.
+// rivalAfter is how long gossip may show a member with this node's name as alive before that
+// member counts as a different node, even without a link to it.
 const rivalAfter = 30 * time.Second
 
 // inheritMax is how long a node that has taken a place waits for the others to be complete.
@@ -26,6 +26,7 @@ const inheritMax = 10 * time.Minute
 type succession struct {
 	*Life
 	former datadir.Former
+	shared bool // a running member has this node's name, so the name identifies no predecessor
 	began  time.Time
 	last   string // what was logged
 }
@@ -92,13 +93,15 @@ func (s *succession) step(ctx context.Context) (done bool, err error) {
 		return true, nil // it is new
 	case old == nil:
 		return s.inherit(ctx, image)
-	case !old.Fenced:
-		e, _ := s.Peers.View().Find(old.Name)
-		if e.State != discovery.Alive || s.Since(s.began) < rivalAfter {
-			return false, nil
-		}
-		s.Logger.Warn().Int32("node", old.ID).Str("name", core.LabelOf(old)).Msg("another node has the name of this one and runs: both stay")
-		return true, nil
+	}
+	switch rival, absent := s.rival(s.namesakes(image, old)); {
+	case rival != nil:
+		s.Logger.Warn().Int32("node", rival.ID).Str("name", core.LabelOf(rival)).
+			Msg("a running node has the same name or address; this node replaces no member")
+		s.shared = true
+		return s.former.Name == "" || s.former.Name == rival.Name, nil
+	case !absent:
+		return false, nil
 	}
 	s.former.Name = old.Name
 	known, _ := s.GatherProgress(ctx, image)
@@ -144,6 +147,9 @@ func (s *succession) predecessor(image *metafsm.Image) *metafsm.Broker {
 	if old := image.BrokerByName(s.former.Name); old != nil {
 		return old
 	}
+	if s.shared {
+		return nil
+	}
 	for _, other := range image.Brokers() {
 		name := s.Called()
 		if other.Label == "" { // it may have had one that the metadata could not hold yet
@@ -154,6 +160,35 @@ func (s *succession) predecessor(image *metafsm.Image) *metafsm.Broker {
 		}
 	}
 	return nil
+}
+
+// namesakes returns the members that must all be absent before old is replaced. If old is known
+// only by its name or address, they include every other member that has it: a name that several
+// nodes share, such as the default name of unconfigured containers, identifies none of them.
+func (s *succession) namesakes(image *metafsm.Image, old *metafsm.Broker) []*metafsm.Broker {
+	if old.Name == s.former.Name {
+		return []*metafsm.Broker{old}
+	}
+	name := core.LabelOf(old)
+	return slices.DeleteFunc(slices.Clone(image.Brokers()), func(b *metafsm.Broker) bool {
+		same := core.LabelOf(b) == name || len(b.Listeners) > 0 && core.HostPort(b.Listeners[0]) == name
+		return !same || b.ID == s.ID()
+	})
+}
+
+// rival returns one of members that runs at the same time as this node, and so is not its previous
+// incarnation. If there is none, absent reports whether all are fenced and gossip sees none.
+func (s *succession) rival(members []*metafsm.Broker) (rival *metafsm.Broker, absent bool) {
+	absent = true
+	for _, b := range members {
+		e, known := s.Peers.View().Find(b.Name)
+		alive := known && e.State == discovery.Alive
+		if alive && (s.IsLinked(b.Name) || s.Since(s.began) >= rivalAfter) {
+			return b, false
+		}
+		absent = absent && b.Fenced && !alive
+	}
+	return nil, absent
 }
 
 // inherit gives the node its share of leaders: those of its former self went to the others. It is

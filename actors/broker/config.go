@@ -97,6 +97,9 @@ type Config struct {
 	// FormTimeout bounds how long a new node waits for the others. Default 5
 	// minutes.
 	FormTimeout time.Duration
+	// ClusterName keeps a new node from joining or forming a cluster with nodes
+	// that have a different one. It never separates members. Default: none.
+	ClusterName string
 	// ClusterTLS encrypts the links between nodes, if it is set.
 	ClusterTLS ClusterTLS
 	// GossipKeys names a file of keys that encrypt gossip. Default: plain text.
@@ -297,7 +300,7 @@ func (c *Config) Validate() error {
 		}
 	}
 	_, err := c.authorizer()
-	errs = append(errs, c.validateClusterTLS(), c.AdminAccess.validate(), c.validateTLS(), c.validateName(), err)
+	errs = append(errs, c.validateClusterTLS(), c.AdminAccess.validate(), c.validateTLS(), c.validateName(), c.validateClusterName(), err)
 	wrong(c.ReplicaSelector != SelectRackAware && c.ReplicaSelector != SelectLeader,
 		"replica-selector %q is neither %s nor %s", c.ReplicaSelector, SelectRackAware, SelectLeader)
 	wrong(c.Expect < 0 || c.Expect > maxFounders, "expect %d: a cluster is formed by 1 to %d nodes; more can join later", c.Expect, maxFounders)
@@ -349,6 +352,13 @@ func (c *Config) validateAddrs() (errs []error) {
 			errs = append(errs, fmt.Errorf("%s %q names no host", a.name, a.addr))
 		}
 	}
+	for _, a := range []named{
+		{"advertise-kafka-addr", c.AdvertiseKafkaAddr}, {"advertise-raft-addr", c.AdvertiseRaftAddr}, {"advertise-gossip-addr", c.AdvertiseGossipAddr},
+	} {
+		if host, _, _ := net.SplitHostPort(a.addr); isWildcard(cmp.Or(host, a.addr)) {
+			errs = append(errs, fmt.Errorf("%s %q: %w", a.name, a.addr, errWildcard))
+		}
+	}
 	for _, a := range c.Join {
 		if _, _, err := net.SplitHostPort(a); err != nil {
 			errs = append(errs, fmt.Errorf("join %q is not HOST:PORT: %w", a, err))
@@ -366,6 +376,15 @@ func (c *Config) validateName() error {
 	}
 	if _, err := strconv.Atoi(c.Name); err == nil || !validLabel.MatchString(c.Name) {
 		return fmt.Errorf("name %q: 1 to 128 letters, digits, '.', '_', ':' and '-' are allowed, and it must not be a number", c.Name)
+	}
+	return nil
+}
+
+var validClusterName = regexp.MustCompile(`^[A-Za-z0-9._:-]{0,64}$`)
+
+func (c *Config) validateClusterName() error {
+	if !validClusterName.MatchString(c.ClusterName) {
+		return fmt.Errorf("cluster-name %q: up to 64 letters, digits, '.', '_', ':' and '-' are allowed", c.ClusterName)
 	}
 	return nil
 }

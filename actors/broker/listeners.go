@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"regexp"
 	"strconv"
 	"strings"
@@ -86,10 +87,23 @@ func (l *Listener) validate() error {
 	if err == nil && host == "" {
 		err = errors.New("it names no host")
 	}
+	if err == nil && isWildcard(host) {
+		err = errWildcard
+	}
 	if err != nil {
 		return fmt.Errorf("advertised listener %s %q: %w", l.Name, l.Advertise, err)
 	}
 	return nil
+}
+
+var errWildcard = errors.New("it is a wildcard, which other machines cannot connect to; advertise a host name or an address of this machine")
+
+// isWildcard reports whether host is 0.0.0.0 or ::, in any notation.
+func isWildcard(host string) bool {
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return ip.WithZone("").Unmap().IsUnspecified()
+	}
+	return host != "" && strings.Trim(host, "0.") == "" // resolvers read "0" as 0.0.0.0
 }
 
 // PortError is why a node cannot have one of its addresses.

@@ -31,8 +31,9 @@ type network struct {
 	invited   invite.Book
 	host      atomic.Pointer[raft.Host]
 
-	mu        sync.Mutex        // guards strangers
+	mu        sync.Mutex        // guards the rest
 	strangers map[string]string // the clusters of nodes that are in others
+	rejection string            // why gossip last rejected a peer
 }
 
 // View implements core.Peers.
@@ -43,6 +44,16 @@ func (n *network) Stranger(name string) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.strangers[name]
+}
+
+// promised lets gossip admit the cluster that this node has agreed to found.
+func (n *network) promised(clusterID string) { n.gossip.Promise(clusterID) }
+
+// rejected returns why gossip last rejected a peer, or "".
+func (n *network) rejected() string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.rejection
 }
 
 // Announce implements core.Peers.
@@ -81,6 +92,7 @@ func (b *Broker) startNetwork(ctx context.Context) error {
 	})
 	n.gossip, err = gossip.Open(gossip.Options{
 		BindAddr: b.cfg.GossipAddr, AdvertiseAddr: b.cfg.AdvertiseGossipAddr, Self: self, Keys: keys, PlainToo: b.cfg.ClusterTLS.Optional, Events: n.heardOf, Logger: b.log, Registerer: b.registry,
+		Admission: &gossip.Admission{Seeds: b.cfg.Join, ClusterID: b.node.Life.FormerCluster()},
 	})
 	if err != nil {
 		return fmt.Errorf("gossip-addr %s: %w", b.cfg.GossipAddr, err)
@@ -134,6 +146,11 @@ func (n *network) heardOf(e gossip.Event) {
 		}
 		return
 	}
+	if r, ok := e.(*gossip.Refused); ok {
+		n.mu.Lock()
+		n.rejection = r.Reason
+		n.mu.Unlock()
+	}
 	n.discovery.Post(e)
 }
 
@@ -145,8 +162,8 @@ const firstJoinTimeout = 3 * time.Second
 func (b *Broker) gossipNode() gossip.Node {
 	n := gossip.Node{
 		Name: b.node.Name, ClusterID: b.node.ClusterID(), NodeID: b.node.ID(), BootEpoch: b.node.BootEpoch,
-		KafkaAddr: core.HostPort(b.servers.advertise[0]),
-		Version:   b.cfg.Version, RaftAddr: b.net.raftAddr, AdminAddr: reachable(b.addrs.Admin, b.net.raftAddr), Rack: b.cfg.Rack, Health: gossip.HealthStarting,
+		KafkaAddr: core.HostPort(b.servers.advertise[0]), ClusterName: b.cfg.ClusterName,
+		Version: b.cfg.Version, RaftAddr: b.net.raftAddr, AdminAddr: reachable(b.addrs.Admin, b.net.raftAddr), Rack: b.cfg.Rack, Health: gossip.HealthStarting,
 	}
 	if b.node.ClusterID() == "" {
 		n.Expect = b.node.Life.Expect()

@@ -51,7 +51,10 @@ func (b *Broker) settings() node.Settings {
 	return node.Settings{
 		Self: core.Self{Label: cfg.Name, Rack: cfg.Rack, MaxLevel: cfg.MaxLevel},
 		Dir:  datadir.Options{FS: cfg.FS, Path: cfg.DataDir},
-		Life: lifecycle.Options{Expect: cfg.Expect, Seeded: len(cfg.Join) > 0, FormTimeout: cfg.FormTimeout, ShutdownTimeout: cfg.ShutdownTimeout, Storage: &b.storage},
+		Life: lifecycle.Options{
+			Expect: cfg.Expect, Seeded: len(cfg.Join) > 0, FormTimeout: cfg.FormTimeout, ShutdownTimeout: cfg.ShutdownTimeout, Storage: &b.storage,
+			Promised: b.net.promised, Rejected: b.net.rejected,
+		},
 		Integrity: integrity.Options{
 			ScrubInterval: cfg.ScrubInterval, DigestInterval: cfg.DigestInterval,
 			ScrubPace: (&pacer{bytesPerSecond: cfg.ScrubBytesPerSecond}).wait, FillPace: (&pacer{bytesPerSecond: cfg.SnapshotBytesPerSecond}).wait,

@@ -3,7 +3,9 @@ package gossip
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
+	"strings"
 )
 
 func isWildcard(host string) bool {
@@ -41,12 +43,28 @@ func ownIP(interfaces func() ([]net.IP, error)) (net.IP, error) {
 	return best, nil
 }
 
-// interfaceIPs returns the addresses of all interfaces that are up.
+// localBridges are the name prefixes of bridges that container and VM runtimes create. Their
+// addresses are usually the same on every machine.
+var localBridges = []string{"docker", "br-", "podman", "cni", "virbr", "lxcbr", "lxdbr"}
+
+// bridgesLast orders interfaces so that local bridges come last.
+func bridgesLast(ifs []net.Interface) {
+	rank := func(i net.Interface) int {
+		if slices.ContainsFunc(localBridges, func(prefix string) bool { return strings.HasPrefix(i.Name, prefix) }) {
+			return 1
+		}
+		return 0
+	}
+	slices.SortStableFunc(ifs, func(a, b net.Interface) int { return rank(a) - rank(b) })
+}
+
+// interfaceIPs returns the addresses of all interfaces that are up, those of local bridges last.
 func interfaceIPs() ([]net.IP, error) {
 	ifs, err := net.Interfaces()
 	if err != nil {
 		return nil, err
 	}
+	bridgesLast(ifs)
 	var out []net.IP
 	for _, i := range ifs {
 		if i.Flags&net.FlagUp == 0 {
@@ -101,7 +119,7 @@ func (o *Options) advertised(bound net.IP) (net.IP, int, error) {
 		if !bound.IsUnspecified() {
 			return bound, 0, nil
 		}
-		ip, err := ownIP(o.interfacesForTesting)
+		ip, err := o.machineAddress()
 		return ip, 0, err
 	}
 	host, port := o.AdvertiseAddr, 0
@@ -120,6 +138,20 @@ func (o *Options) advertised(bound net.IP) (net.IP, int, error) {
 		return nil, 0, fmt.Errorf("address to advertise: %w", err)
 	}
 	return ip, port, nil
+}
+
+// machineAddress returns the address to advertise for a wildcard listener.
+func (o *Options) machineAddress() (net.IP, error) {
+	var peers []string
+	if o.Admission != nil {
+		peers = slices.Clone(o.Admission.Seeds)
+	}
+	ip, guessed, err := o.routerForTesting.ownAddress(o.interfacesForTesting, append(peers, o.Self.RaftAddr), nil)
+	if guessed && len(peers) > 0 {
+		o.Logger.Warn().Stringer("address", ip).
+			Msg("--join does not determine which of this machine's addresses to advertise; set --advertise-gossip-addr if this one is wrong")
+	}
+	return ip, err
 }
 
 func splitPort(addr string) (string, int, error) {

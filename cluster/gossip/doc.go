@@ -20,8 +20,8 @@
 // memberlist separates clusters by a label that is fixed when it starts. A
 // Chronik node starts before it knows its cluster id: the id is born when the
 // cluster forms, or is learned from the node that it joins. Hence the label is
-// constant ("chronik", with [Options.Label] appended if the operator names the
-// cluster), and cluster ids are kept apart by a fence on everything that
+// constant ("chronik", with [Options.Label] appended if there is one), and
+// cluster ids are kept apart by a fence on everything that
 // arrives:
 //
 //   - A node without a cluster id and nodes of one cluster id may meet.
@@ -34,6 +34,23 @@
 // memberlist cannot forget a node that it has admitted. A node that turns out to
 // be foreign later, because one side learned its cluster id, is reported gone
 // and hidden from then on.
+//
+// # Admission
+//
+// A cluster keeps contacting the address of a missing member, and a new node of
+// another cluster may have that address by now. With [Options.Admission], a node
+// without a cluster id therefore meets only these clusters:
+//
+//   - the one that it rejoins ([Admission.ClusterID]), and then no other;
+//   - the one that a seed shows when this node contacts it, unless a member has
+//     a different [Node.ClusterName];
+//   - the one that it has agreed to found ([Gossip.Promise]);
+//   - if it has no seed but itself, one with a member that has the same cluster
+//     name and this node's address among its seeds. Members of earlier versions
+//     do not announce their seeds and are assumed to have it.
+//
+// New nodes meet each other unless they have different cluster names. Names
+// never separate nodes that have a cluster id.
 //
 // # One name, one node
 //

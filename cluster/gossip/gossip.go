@@ -26,8 +26,9 @@ type Gossip struct {
 	keyring *memberlist.Keyring
 	seal    *sealer // nil unless PlainToo
 
-	joinMu sync.Mutex // one join at a time
-	keyMu  sync.Mutex // one change of the keyring at a time
+	joinMu  sync.Mutex // one join at a time
+	keyMu   sync.Mutex // one change of the keyring at a time
+	factsMu sync.Mutex // one change of this node's facts at a time
 
 	kick    chan struct{} // facts have changed
 	stop    chan struct{}
@@ -50,8 +51,7 @@ func Open(opts Options) (*Gossip, error) {
 		return nil, err
 	}
 	opts.Self.Keyed = len(opts.Keys) > 0
-	meta, err := opts.Self.Encode()
-	if err != nil {
+	if _, err := opts.Self.Encode(); err != nil {
 		return nil, err
 	}
 	bindIP, bindPort, err := bindAddr(opts.BindAddr)
@@ -83,14 +83,23 @@ func Open(opts Options) (*Gossip, error) {
 		tr.port = port
 	}
 	g.addr = net.JoinHostPort(tr.ip.String(), strconv.Itoa(tr.port))
-	if err := g.start(tr, meta, logger); err != nil {
+	if err := g.start(tr, logger); err != nil {
 		return nil, err
 	}
 	return g, nil
 }
 
 // start hands the transport to memberlist.
-func (g *Gossip) start(tr *transport, meta []byte, logger *log.Logger) error {
+func (g *Gossip) start(tr *transport, logger *log.Logger) error {
+	self, gate := g.opts.Self, g.newGate()
+	if gate != nil {
+		self.seeds = digestOf(gate.seeds)
+	}
+	meta, err := self.encodeFitting()
+	if err != nil {
+		tr.discard()
+		return err
+	}
 	m := newMetrics(func() float64 {
 		if g.list == nil {
 			return 0
@@ -99,9 +108,9 @@ func (g *Gossip) start(tr *transport, meta []byte, logger *log.Logger) error {
 	})
 	g.table = &table{
 		name: g.opts.Self.Name, addr: g.addr, log: g.log, metrics: m, recent: newLimiter(quiet),
-		events: g.opts.Events, members: make(map[string]Member),
+		events: g.opts.Events, members: make(map[string]Member), gate: gate,
 	}
-	g.table.self.Store(&facts{Node: g.opts.Self, meta: meta})
+	g.table.self.Store(&facts{Node: self, meta: meta})
 	d := delegate{g.table}
 	c := memberlist.DefaultLANConfig()
 	g.opts.Profile.apply(c)
@@ -147,15 +156,17 @@ func (g *Gossip) Update(n Node) error {
 	if g.closed.Load() {
 		return ErrClosed
 	}
+	g.factsMu.Lock()
+	defer g.factsMu.Unlock()
 	was := g.Self()
-	n.Keyed = was.Keyed
+	n.Keyed, n.seeds = was.Keyed, was.seeds
 	switch {
 	case n.Name != was.Name || n.BootEpoch != was.BootEpoch:
 		return fmt.Errorf("node %s: name and boot epoch are fixed while it runs", was.Name)
 	case was.ClusterID != "" && n.ClusterID != was.ClusterID:
 		return fmt.Errorf("node %s belongs to cluster %s and cannot change to %q", was.Name, was.ClusterID, n.ClusterID)
 	}
-	meta, err := n.Encode()
+	meta, err := n.encodeFitting()
 	if err != nil {
 		return err
 	}
@@ -216,6 +227,8 @@ func (g *Gossip) Leave(timeout time.Duration) error {
 	}
 	g.left = true
 	g.endAnnounce()
+	g.factsMu.Lock()
+	defer g.factsMu.Unlock()
 	n := g.Self()
 	n.Health = HealthStopping // peers cannot tell a leave from a death otherwise
 	if meta, err := n.Encode(); err == nil {

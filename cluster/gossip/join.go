@@ -57,6 +57,11 @@ func (g *Gossip) joinOne(ctx context.Context, addr string) (string, error) {
 		return "", err
 	}
 	ips, err := net.DefaultResolver.LookupIPAddr(ctx, host)
+	exchange := g.exchange
+	if g.isSeed(addr) {
+		g.noteSeed(addr, ips, port)
+		exchange = g.exchangeWithSeed
+	}
 	if err != nil {
 		return "", err
 	}
@@ -66,7 +71,7 @@ func (g *Gossip) joinOne(ctx context.Context, addr string) (string, error) {
 			continue
 		}
 		at := net.JoinHostPort(ip.String(), strconv.Itoa(port))
-		if e := g.exchange(at); e != nil {
+		if e := exchange(at); e != nil {
 			err = e
 			continue
 		}

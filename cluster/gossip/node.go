@@ -7,6 +7,7 @@ import (
 	"math"
 	"net"
 	"regexp"
+	"slices"
 
 	"github.com/vmihailenco/msgpack/v5"
 )
@@ -64,18 +65,26 @@ type Node struct {
 	Expect    int // how many nodes a new cluster waits for; 0: does not form one
 	// Keyed nodes read encrypted gossip. [Open] says so of itself.
 	Keyed bool
+	// ClusterName is the operator's name for the cluster. It is optional.
+	ClusterName string
+
+	seeds seedDigest // maintained by Gossip
 }
 
 // The encoded form is one msgpack array:
 //
 //	[format, name, cluster id, node id, boot epoch, version,
-//	 kafka address, raft address, admin address, rack, health, expect, keyed, ...]
+//	 kafka address, raft address, admin address, rack, health, expect, keyed, options, ...]
 //
-// keyed is left out where it is false, which is what earlier versions write. format is 1. A later format only appends; a reader ignores what it does not
-// know, so that old nodes can meet new ones during a rolling upgrade.
+// format is 1. options is a map with string keys. The array ends before options if that is empty,
+// and before keyed if that is also false. A later format only appends fields or options; a reader
+// ignores unknown ones, so that old and new nodes can meet during a rolling upgrade.
 const (
 	nodeFormat = 1
 	nodeFields = 12
+
+	optionClusterName = "cluster"
+	optionSeeds       = "seeds"
 )
 
 // ErrMalformed is wrapped by every error of [DecodeNode].
@@ -88,8 +97,10 @@ func (n *Node) Encode() ([]byte, error) {
 	}
 	var buf bytes.Buffer
 	e := msgpack.NewEncoder(&buf)
-	fields := nodeFields
-	if n.Keyed {
+	fields, options := nodeFields, n.options()
+	if len(options) > 0 {
+		fields += 2
+	} else if n.Keyed {
 		fields++
 	}
 	err := errors.Join(
@@ -99,17 +110,38 @@ func (n *Node) Encode() ([]byte, error) {
 		e.EncodeString(n.Version), e.EncodeString(n.KafkaAddr), e.EncodeString(n.RaftAddr), e.EncodeString(n.AdminAddr),
 		e.EncodeString(n.Rack), e.EncodeUint(uint64(n.Health)), e.EncodeInt(int64(n.Expect)),
 	)
-	if n.Keyed {
-		err = errors.Join(err, e.EncodeBool(true))
+	if fields > nodeFields {
+		err = errors.Join(err, e.EncodeBool(n.Keyed))
+	}
+	if len(options) > 0 {
+		err = errors.Join(err, e.EncodeMapLen(len(options)))
+	}
+	for _, o := range options {
+		err = errors.Join(err, e.EncodeString(o[0]), e.EncodeString(o[1]))
 	}
 	if err != nil {
 		return nil, err
 	}
 	if buf.Len() > MaxNodeBytes {
-		return nil, fmt.Errorf("the facts of node %s take %d bytes, gossip carries %d: shorten its name, rack, version or addresses",
+		return nil, fmt.Errorf("the facts of node %s take %d bytes, gossip carries %d: shorten its cluster name, rack or addresses",
 			n.Name, buf.Len(), MaxNodeBytes)
 	}
 	return buf.Bytes(), nil
+}
+
+// options returns the keys and values of the options that are set.
+func (n *Node) options() [][2]string {
+	all := [][2]string{{optionClusterName, n.ClusterName}, {optionSeeds, string(n.seeds)}}
+	return slices.DeleteFunc(all, func(o [2]string) bool { return o[1] == "" })
+}
+
+// encodeFitting is Encode, but drops the seeds from n if the facts are too long with them.
+func (n *Node) encodeFitting() ([]byte, error) {
+	if meta, err := n.Encode(); err == nil {
+		return meta, nil
+	}
+	n.seeds = ""
+	return n.Encode()
 }
 
 // DecodeNode reads what Encode, of this or a later version, has written. It
@@ -126,6 +158,7 @@ func DecodeNode(b []byte) (Node, error) {
 	n.Version, n.KafkaAddr, n.RaftAddr, n.AdminAddr = r.str(), r.str(), r.str(), r.str()
 	n.Rack, n.Health, n.Expect = r.str(), Health(r.between(0, math.MaxUint8)), int(r.between(0, math.MaxInt32))
 	n.Keyed = r.flag()
+	r.options(&n)
 	r.rest()
 	if r.err == nil && !validName.MatchString(n.Name) {
 		r.err = fmt.Errorf("node name %q", n.Name)
@@ -199,6 +232,26 @@ func (r *nodeReader) flag() (v bool) {
 		v, r.err = r.dec.DecodeBool()
 	}
 	return v
+}
+
+// options reads the map of options, which may be missing.
+func (r *nodeReader) options(n *Node) {
+	if r.err != nil || r.extra == 0 {
+		return
+	}
+	r.extra--
+	var count int
+	for count, r.err = r.dec.DecodeMapLen(); count > 0 && r.err == nil; count-- {
+		switch key := r.str(); {
+		case r.err != nil:
+		case key == optionClusterName:
+			n.ClusterName = r.str()
+		case key == optionSeeds:
+			n.seeds = seedDigest(r.str())
+		default:
+			r.err = r.dec.Skip()
+		}
+	}
 }
 
 // rest skips the fields of a later format.

@@ -20,13 +20,17 @@ type Options struct {
 	// one. A missing host or a wildcard listens on all interfaces.
 	BindAddr string
 	// AdvertiseAddr is the host or host:port that peers use. Default: the bound
-	// address, or the machine's own address if that is a wildcard.
+	// address. If that is a wildcard, the machine's address on the route to the
+	// seeds or to Self.RaftAddr.
 	AdvertiseAddr string
 	// Label names the cluster among others on the same network, at most 200
 	// bytes; nodes with different labels do not understand each other. Optional.
 	Label string
 	// Self is what this node tells about itself.
 	Self Node
+	// Admission restricts the clusters that this node meets while it has no
+	// cluster id. Default: it meets any.
+	Admission *Admission
 	// Keys encrypt gossip: AES keys of 16, 24 or 32 bytes, the first one
 	// encrypts, all of them decrypt. Empty: plain text.
 	Keys [][]byte
@@ -46,6 +50,8 @@ type Options struct {
 
 	// interfacesForTesting replaces the machine's addresses.
 	interfacesForTesting func() ([]net.IP, error)
+	// routerForTesting replaces the machine's names and routes.
+	routerForTesting router
 }
 
 func (o *Options) ensureDefaults() {
@@ -57,6 +63,9 @@ func (o *Options) ensureDefaults() {
 	}
 	if o.interfacesForTesting == nil {
 		o.interfacesForTesting = interfaceIPs
+	}
+	if o.routerForTesting.source == nil {
+		o.routerForTesting = machineRouter()
 	}
 }
 

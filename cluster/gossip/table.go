@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,6 +37,7 @@ type table struct {
 	events  func(Event)
 	members map[string]Member
 	seq     uint64
+	gate    *gate // nil without Options.Admission
 	// Of the check that a join was accepted.
 	confirmed bool
 	rival     rival
@@ -86,11 +88,12 @@ func (t *table) admit(p *memberlist.Node) error {
 		t.refused(p.Name, address(p), err.Error())
 		return err
 	}
-	mine := t.cluster(n.Name)
-	if !foreign(mine, n.ClusterID) {
+	var reason string
+	if mine := t.cluster(n.Name); foreign(mine, n.ClusterID) {
+		reason = sentence(mine, n.ClusterID, n.Name, address(p))
+	} else if reason = t.screen([]Member{{Node: n, Addr: address(p)}}); reason == "" {
 		return nil
 	}
-	reason := sentence(mine, n.ClusterID, n.Name, address(p))
 	if known, ok := t.members[n.Name]; ok && n.BootEpoch >= known.BootEpoch {
 		t.expel(known)
 	}
@@ -171,6 +174,7 @@ func (t *table) merge(peers []*memberlist.Node) error {
 	mine := t.cluster("")
 	var stranger *memberlist.Node
 	var theirs string
+	var live []Member
 	related := false // some peer is of our cluster: single strangers are kept out one by one
 	for _, p := range peers {
 		if p.State == memberlist.StateDead || p.State == memberlist.StateLeft {
@@ -184,6 +188,7 @@ func (t *table) merge(peers []*memberlist.Node) error {
 			t.lookAtMyself(n.BootEpoch, address(p))
 			continue
 		}
+		live = append(live, Member{Node: n, Addr: address(p)})
 		if mine == "" {
 			mine = n.ClusterID // two of them at once would be ambiguous
 		}
@@ -198,7 +203,7 @@ func (t *table) merge(peers []*memberlist.Node) error {
 		}
 	}
 	if stranger == nil || related {
-		return nil
+		return t.screenExchange(live)
 	}
 	reason := sentence(mine, theirs, stranger.Name, address(stranger))
 	if t.cluster("") == "" {
@@ -206,6 +211,18 @@ func (t *table) merge(peers []*memberlist.Node) error {
 			foreignSentence, mine, theirs)
 	}
 	t.refused(stranger.Name, address(stranger), reason)
+	return sentenceError(reason)
+}
+
+// screenExchange rejects a peer's view that admission does not allow. The caller holds mu.
+func (t *table) screenExchange(live []Member) error {
+	reason := t.screen(live)
+	if reason == "" {
+		return nil
+	}
+	if !t.gate.dialing || !strings.HasPrefix(reason, unsolicited) { // see exchangeWithSeed
+		t.refused(live[0].Name, live[0].Addr, reason)
+	}
 	return sentenceError(reason)
 }
 

@@ -46,8 +46,9 @@ A node forms a cluster of its own unless it is told of others. Three nodes that
 form one together are started with --expect 3 and with --join naming the gossip
 address of any of them; nodes started later need --join alone. If that is on
 another machine, addresses that are not given are those on the way there, not
-127.0.0.1. A node that is a member of a cluster stays one: --expect then has no
-effect.
+127.0.0.1. A new node joins only a cluster that its --join leads to, and none
+with a different --cluster-name. A node that is a member of a cluster stays one:
+--expect then has no effect.
 
 SIGHUP reads --gossip-keys and all files of certificates again, and does nothing
 else. To change a gossip key without a pause, add the new one as the last line on all

@@ -45,7 +45,7 @@ func (s *settings) check(cmd *cobra.Command, from *origins, loadErr error) error
 		text.Fprintf(out, "! %s\n", p)
 	}
 	err = fmt.Errorf("a node cannot start with these settings: %s", count(len(problems), "problem"))
-	if _, mistake := errors.AsType[*usageError](all); mistake || wrong != nil {
+	if _, mistake := errors.AsType[*usageError](all); mistake || loadErr != nil {
 		return &usageError{err}
 	}
 	return err

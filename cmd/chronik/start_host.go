@@ -1,28 +1,35 @@
 package main
 
 import (
-	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
 
 	"chronik/actors/broker"
+	"chronik/cluster/gossip"
 )
 
-// elsewhere is an address in no network (RFC 5737), to ask which of the
-// machine's own addresses leads out.
-const elsewhere = "192.0.2.1:9"
+// elsewhere is an address in no network (RFC 5737). The route to it is the default route.
+var elsewhere = net.IPv4(192, 0, 2, 1)
 
-// ensureHost gives the addresses that were not chosen to the host that the
-// nodes to join can reach. Without it, nodes on several machines would each
-// listen to themselves.
+// ensureHost binds the listeners that have no configured address to the address at which the nodes
+// of --join reach this machine. Its error is not a usage error: the network may not be up yet.
 func ensureHost(cfg *broker.Config) error {
 	if cfg.RaftAddr != "" && cfg.GossipAddr != "" && (cfg.KafkaAddr != "" || len(cfg.Listeners) > 0) || !slices.ContainsFunc(cfg.Join, isRemote) {
 		return nil
 	}
-	host, err := hostTowards(cfg.Join)
+	// If --join names only this machine, an address that is configured for other nodes decides.
+	configured := []string{cfg.GossipAddr, cfg.RaftAddr, cfg.AdvertiseGossipAddr, cfg.AdvertiseRaftAddr}
+	ip, guessed, err := gossip.OwnAddress(slices.Concat(cfg.Join, configured), elsewhere)
 	if err != nil {
-		return usagef("which address of this machine do the nodes of --join reach? Give --kafka-addr, --raft-addr and --gossip-addr: %w", err)
+		return fmt.Errorf("no address of this machine leads to the nodes of --join; start again when the network is up, "+
+			"or set --kafka-addr, --raft-addr and --gossip-addr: %w", err)
+	}
+	host := ip.String()
+	if guessed {
+		cfg.Logger.Warn().Str("address", host).
+			Msg("--join does not determine which of this machine's addresses to listen on; set --gossip-addr if this one is wrong")
 	}
 	for addr, port := range map[*string]string{&cfg.KafkaAddr: "9092", &cfg.RaftAddr: "9192", &cfg.GossipAddr: "9193"} {
 		if *addr == "" {
@@ -40,24 +47,4 @@ func isRemote(addr string) bool {
 	}
 	ip, err := netip.ParseAddr(host)
 	return err != nil || !ip.IsLoopback()
-}
-
-// hostTowards returns the machine's address on the way to the first of addrs
-// that is known. Nothing is sent.
-func hostTowards(addrs []string) (host string, err error) {
-	err = errors.New("it has no address but its loopback")
-	// A machine's own name often stands for 127.0.1.1 on itself.
-	for _, addr := range append(slices.DeleteFunc(slices.Clone(addrs), func(a string) bool { return !isRemote(a) }), elsewhere) {
-		conn, dialErr := net.Dial("udp", addr)
-		if dialErr != nil {
-			err = dialErr
-			continue
-		}
-		own := conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr()
-		conn.Close()
-		if !own.IsLoopback() {
-			return own.String(), nil
-		}
-	}
-	return "", err
 }

@@ -35,11 +35,24 @@ func explainRefusal(err error) error {
 	if strings.HasPrefix(refused.Setting, "listener ") {
 		setting = refused.Setting
 	}
+	if isLate(refused.Err) {
+		return fmt.Errorf("%s %s: %w; check the address, or start again when the network is up", setting, refused.Addr, refused.Err)
+	}
 	_, port, splitErr := net.SplitHostPort(refused.Addr)
 	if splitErr != nil || !errors.Is(err, syscall.EADDRINUSE) {
 		return usagef("%s %s: %w", setting, refused.Addr, refused.Err)
 	}
 	return fmt.Errorf("%s %s: port %s is taken by %s; choose another one, or 0 for any that is free", setting, refused.Addr, port, ownerOf(port))
+}
+
+// isLate reports whether an address failed for a reason that can pass: the machine does not have
+// it yet, or its name does not resolve yet. That is not a usage error, so that a service manager
+// restarts the node.
+func isLate(err error) bool {
+	if dns, ok := errors.AsType[*net.DNSError](err); ok {
+		return !strings.HasPrefix(dns.Name, "tcp/") // the lookup of a port that is not a number
+	}
+	return errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.ENODEV)
 }
 
 // ownerOf says who listens at a port of this machine, as far as the system tells.

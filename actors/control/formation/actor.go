@@ -64,6 +64,9 @@ type Options struct {
 	Peers  Peers
 	// NewClusterID returns a random cluster id.
 	NewClusterID func() string
+	// Promised is called on the actor's turn with the cluster id of another node's
+	// plan, before that node learns of the promise. It is optional and must not block.
+	Promised func(clusterID string)
 	// Decided is called once, on the actor's turn, and only hands over.
 	Decided func(Membership)
 	// Refused is called on the actor's turn if the node cannot become a member, and
@@ -291,6 +294,7 @@ func Stillborn(founders, elsewhere int) bool { return founders-elsewhere <= foun
 var (
 	errMember = errors.New("it is a member of a cluster")
 	errOther  = errors.New("it has agreed to another plan")
+	errFormed = errors.New("it joins an existing cluster")
 	errForged = errors.New("the plan does not name it")
 )
 
@@ -305,8 +309,14 @@ func (a *Actor) promiseTo(plan *Plan) error {
 		return errOther
 	case !slices.ContainsFunc(plan.Founders, func(f Founder) bool { return f.Name == a.opts.Self }):
 		return errForged
+	case a.promise == nil && len(a.formed()) > 0:
+		// The proposer does not see that cluster, so its settings may lead to another one.
+		return errFormed
 	}
 	a.promise = plan
+	if a.opts.Promised != nil {
+		a.opts.Promised(plan.ClusterID)
+	}
 	return nil
 }
 

@@ -59,7 +59,7 @@ func (l *Life) awaitMembership(ctx context.Context) (formation.Membership, error
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	err := l.Form(formation.Options{
-		Expect: l.Expect(), NewClusterID: l.newClusterID, Refused: cancel, Status: l.SetStatus,
+		Expect: l.Expect(), NewClusterID: l.newClusterID, Refused: cancel, Status: l.SetStatus, Promised: l.opts.Promised,
 		Decided: func(place formation.Membership) { once.Do(func() { m = place; close(decided) }) },
 	}, func() formation.ViewChanged { return l.candidates(l.Peers.View()) })
 	for began := l.Work.Now(); err == nil; {
@@ -73,12 +73,30 @@ func (l *Life) awaitMembership(ctx context.Context) (formation.Membership, error
 		case ctx.Err() != nil:
 			err = context.Cause(ctx)
 		case l.former == nil && l.Since(began) >= l.opts.FormTimeout:
-			err = fmt.Errorf("no cluster within %v: %s", l.opts.FormTimeout, l.Status())
+			err = fmt.Errorf("no cluster within %v: %s", l.opts.FormTimeout, l.formStatus())
 		default:
-			l.Logger.Info().Msg(l.Status())
+			l.Logger.Info().Msg(l.formStatus())
 		}
 	}
 	return formation.Membership{}, err
+}
+
+// formStatus returns what a new node waits for, and why it does not join a cluster that it has met.
+func (l *Life) formStatus() string {
+	if l.opts.Rejected != nil {
+		if reason := l.opts.Rejected(); reason != "" {
+			return l.Status() + "; " + reason
+		}
+	}
+	return l.Status()
+}
+
+// FormerCluster returns the id of the cluster that the node must rejoin, or "" if it may join any.
+func (l *Life) FormerCluster() string {
+	if l.former == nil {
+		return ""
+	}
+	return l.former.ClusterID
 }
 
 // newClusterID returns a random id in the form of Kafka's.

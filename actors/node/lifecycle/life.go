@@ -31,6 +31,10 @@ type Options struct {
 	Expect int
 	// Seeded tells that the node was given addresses of others.
 	Seeded bool
+	// Promised receives the id of a cluster that the node has agreed to found. Rejected returns
+	// why gossip last rejected a peer, or "". Both are optional and must not block.
+	Promised func(clusterID string)
+	Rejected func() string
 	// FormTimeout bounds how long a new node waits for them, ShutdownTimeout a stop.
 	FormTimeout, ShutdownTimeout time.Duration
 	// GarbagePause is the time between two attempts to remove what the disk would not let go. Default 1 min.

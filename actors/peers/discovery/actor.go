@@ -24,6 +24,7 @@ type actor struct {
 	join    *runtime.Timer
 	save    *runtime.Timer
 	relaxed bool // the join timer runs at the pace of refreshing
+	recheck bool // a peer was rejected since the last join began
 	tries   int  // joins in a row that did not help
 	dirty   bool // the view is not published yet
 	logged  map[string]time.Time
@@ -75,6 +76,7 @@ func (a *actor) Receive(ctx *runtime.Context, msg any) {
 		a.gone(ctx, m)
 	case *peerRefused:
 		a.d.metrics.refused.Inc() // gossip has logged it
+		a.recheckSeeds()
 	case *nameConflict:
 		a.conflict(m)
 	case joinDue:

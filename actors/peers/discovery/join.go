@@ -58,6 +58,7 @@ func (a *actor) targets(ctx *runtime.Context) []string {
 // startJoin runs one join, unless one is under way.
 func (a *actor) startJoin(ctx *runtime.Context) {
 	a.prune(ctx.Now())
+	a.recheck = false
 	addrs := a.targets(ctx)
 	if len(addrs) == 0 {
 		a.d.joinEnded()
@@ -75,6 +76,15 @@ func (a *actor) startJoin(ctx *runtime.Context) {
 		d.joining.Store(false)
 		d.send(&joinDone{reached: n, err: err})
 	})
+}
+
+// recheckSeeds makes a node without a cluster join again soon after gossip has rejected a peer.
+// The peer's cluster may have just formed, and only a join finds out that the seeds lead to it.
+func (a *actor) recheckSeeds() {
+	if a.self.ClusterID == "" && !a.recheck {
+		a.recheck, a.relaxed = true, false
+		a.join.Reset(a.d.opts.BackoffMin)
+	}
 }
 
 // joined evaluates a join and plans the next one.
@@ -133,6 +143,8 @@ func (a *actor) complain(now time.Time, addr string, err error) {
 func (a *actor) armJoin(ctx *runtime.Context) {
 	a.relaxed = false
 	switch {
+	case a.recheck:
+		a.join.Reset(a.d.opts.BackoffMin)
 	case a.tries > 0 || (a.alone() && len(a.d.opts.Seeds) > 0):
 		pause := a.d.opts.BackoffMin << min(max(a.tries-1, 0), 16)
 		if limit := a.rejoinPause(ctx); pause > limit || pause <= 0 {

@@ -7,11 +7,13 @@ type AbortedTxn struct {
 	ProducerID  int64
 	FirstOffset int64 // of the transaction's first batch
 	LastOffset  int64 // of the abort marker
-	LastStable  int64 // last stable offset once this transaction was decided
+	// LastStable is the last stable offset after the marker. It is never below the log start of
+	// that time, so it can lie inside or above a batch of a transaction that was still open.
+	LastStable int64
 }
 
 // AbortedIn appends to dst those of rows (ordered by LastOffset) that have
-// records in [from, to).
+// records in [from, to). from must not be below the log start.
 func AbortedIn(dst, rows []AbortedTxn, from, to int64) []AbortedTxn {
 	first := sort.Search(len(rows), func(i int) bool { return rows[i].LastOffset >= from })
 	for _, row := range rows[first:] {
@@ -50,8 +52,10 @@ func AbortedWithin(rows []AbortedTxn, bufs [][]byte) []AbortedTxn {
 					there[i] = there[i] || rows[i].FirstOffset <= offset
 					break
 				}
-				if rows[i].LastStable > offset {
-					break // whatever was aborted later began above it
+				// The batch may begin below the log start, but it ends at or above it. So only its
+				// last offset tells a last stable offset from one that DeleteRecords has raised.
+				if rows[i].LastStable > b.LastOffset() {
+					break // transactions that were aborted later began after this batch
 				}
 			}
 		}

@@ -60,8 +60,9 @@ func newFetchCall() any {
 // fetch serves Fetch 4-18.
 //
 // Behavior: data is read from the partitions' published views without a lock;
-// only waiting for data is a message, one per shard. A fetch is answered at
-// once if there are min.bytes, an error, or it may not wait; otherwise when a commit
+// only waiting for data is a message, one per shard. A fetch is answered
+// immediately if there are min.bytes, an error, a partition with more records than
+// fit, or it may not wait; otherwise when a commit
 // brings enough, or when max.wait has passed. An empty answer means that there
 // was no data; whatever failed is an error of its partition. A consumer that names
 // its rack is sent to a follower there, which serves what it has applied.
@@ -227,16 +228,14 @@ func (c *fetchCall) hold(bytes int64) {
 	c.held = bytes
 }
 
-// readAll reads what all wanted partitions have, within the byte limits. It tells
-// if the answer need not wait for more.
+// readAll reads what all wanted partitions have, within the byte limits. It reports
+// whether the response need not wait for more.
 func (c *fetchCall) readAll() (enough bool) {
 	c.makeRoom(len(c.wanted))
 	image := c.h.opts.Metadata.Image()
 	room := c.reserve()
 	least := min(int(c.req.MinBytes), room)
-	// Whole batches leave some of a limit unused. It counts as used if there are more:
-	// a client whose min.bytes are its limit would always wait otherwise.
-	used, bytes := 0, 0
+	bytes := 0
 	for i, p := range c.wanted {
 		out := &c.responses[i]
 		*out = protocol.FetchPartitionResponse{
@@ -251,10 +250,7 @@ func (c *fetchCall) readAll() (enough bool) {
 		}
 		enough = enough || out.DivergingEpoch != nil || out.PreferredReadReplica >= 0
 		read := &c.reads[i]
-		used += read.Bytes
-		if read.Cut {
-			used += max(min(room, int(p.maxBytes))-read.Bytes, 0)
-		}
+		enough = enough || c.backlogged(read, out)
 		bytes += read.Bytes
 		if read.Cut && room < int(p.maxBytes) {
 			// The next fetch begins here. To ask the others for something shorter would
@@ -265,7 +261,17 @@ func (c *fetchCall) readAll() (enough bool) {
 		room -= read.Bytes
 	}
 	c.hold(int64(bytes))
-	return enough || used >= least
+	return enough || bytes >= least
+}
+
+// backlogged reports whether a byte limit kept readable records out of a partition's
+// response. Waiting for min.bytes would only slow down a consumer that is behind.
+func (c *fetchCall) backlogged(read *partlog.Read, out *protocol.FetchPartitionResponse) bool {
+	end := out.HighWatermark
+	if c.req.IsolationLevel == readCommitted {
+		end = out.LastStableOffset
+	}
+	return read.Cut || read.Bytes > 0 && read.Next < end
 }
 
 // Versions of Fetch whose clients know KAFKA_STORAGE_ERROR, and can read zstd (KIP-110).

@@ -61,7 +61,7 @@ func TestAlterConfigs(t *testing.T) {
 		"unknown key": {{Name: "foo", Value: value("1")}},
 		"no number":   {{Name: "retention.ms", Value: value("soon")}},
 		"not a list":  {{Op: kadm.AppendConfig, Name: "retention.ms", Value: value("1")}},
-		"no majority": {{Name: "min.insync.replicas", Value: value("2")}},
+		"no replicas": {{Name: "min.insync.replicas", Value: value("0")}},
 		"one of two":  {{Name: "retention.ms", Value: value("1")}, {Name: "foo", Value: value("1")}},
 	} {
 		require.ErrorIs(t, alter(ops...), kerr.InvalidConfig, name)

@@ -138,6 +138,22 @@ func validOverrides(os []Override) bool {
 // that do not know it take that for the default, and delete.
 const keepAllLevel = 2
 
+// unmetLevel is the level from which a topic may have values beyond Chronik's limits (see
+// [topicconfig.Unmet]). Earlier releases fall back to the default max.message.bytes of 1 MiB,
+// and reject every further change of such a topic.
+const unmetLevel = 3
+
+// checkUnmet returns an error for the first such value.
+func checkUnmet(os []Override, factor int16) error {
+	for _, o := range os {
+		if instead := topicconfig.Unmet(o.Key, o.Value, int(factor)); instead != "" {
+			return &topicconfig.Error{Key: o.Key, Reason: "value " + o.Value + " cannot take effect: " + instead +
+				"; it is accepted once all nodes run this version and 'chronik cluster features upgrade' was run"}
+		}
+	}
+	return nil
+}
+
 // checkOverrides checks what the table of keys, R19 and the cluster's level demand.
 func checkOverrides(i *Image, os []Override, factor int16) Result {
 	m := make(map[string]*string, len(os))
@@ -145,8 +161,8 @@ func checkOverrides(i *Image, os []Override, factor int16) Result {
 		m[os[at].Key] = &os[at].Value
 	}
 	c, err := topicconfig.Parse(m)
-	if err == nil {
-		err = CheckMinInsync(c.MinInsyncReplicas, factor)
+	if err == nil && i.level < unmetLevel {
+		err = checkUnmet(os, factor)
 	}
 	if err == nil && c.Cleanup == 0 && i.level < keepAllLevel {
 		err = &topicconfig.Error{Key: "cleanup.policy", Reason: "it can be empty once all nodes run this version and 'chronik cluster features upgrade' was run"}

@@ -1,10 +1,6 @@
 package metafsm
 
-import (
-	"fmt"
-
-	"chronik/cluster/topicconfig"
-)
+import "fmt"
 
 // MaxTargetFactor is the replication factor that internal topics and topics
 // created with factor -1 get once there are enough nodes (R19).
@@ -49,16 +45,4 @@ func CheckFactor(factor int16, nodes int) string {
 	default:
 		return ""
 	}
-}
-
-// CheckMinInsync returns a *topicconfig.Error if min.insync.replicas asks for
-// more than a majority of the factor (R19). A majority is what every
-// acknowledged batch has.
-func CheckMinInsync(minInsync int64, factor int16) error {
-	majority := int64(factor/2 + 1)
-	if minInsync <= majority {
-		return nil
-	}
-	return &topicconfig.Error{Key: "min.insync.replicas", Reason: fmt.Sprintf(
-		"value %d exceeds %d, the majority of the replication factor %d; every acknowledged batch is on a majority", minInsync, majority, factor)}
 }

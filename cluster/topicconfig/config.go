@@ -1,8 +1,7 @@
 package topicconfig
 
-// MaxMessageBytesCap is the largest max.message.bytes that a topic may ask
-// for. It is bounded because one batch must fit into the window of bytes that
-// may be in flight between replicas (R14); one oversize batch travels alone.
+// MaxMessageBytesCap is the largest max.message.bytes that takes effect. One batch must
+// fit into the window of bytes that may be in flight between replicas (R14).
 const MaxMessageBytesCap = 64 << 20
 
 // Unlimited is the value of retention.ms and retention.bytes that switches the
@@ -45,11 +44,10 @@ const (
 // It is a plain value without pointers: copy it, compare it with ==.
 type Config struct {
 	MinCleanableDirtyRatio float64 // share of a log that must be dirty before it is compacted, [0, 1]
-	MaxMessageBytes        int64   // largest record batch as it is stored, in bytes
+	MaxMessageBytes        int64   // largest record batch as it is stored, in bytes; at most MaxMessageBytesCap
 	MaxDecompressedBytes   int64   // most bytes of a compressed batch's records once decompressed
 	BeforeMaxMs            int64   // how far a record's time may lie before the broker's, in ms (KIP-937)
 	AfterMaxMs             int64   // how far a record's time may lie after the broker's, in ms (KIP-937)
-	MinInsyncReplicas      int64   // replicas that must have a batch before acks=all is answered
 	RetentionMs            int64   // age at which segments go, in ms; Unlimited keeps them
 	RetentionBytes         int64   // bytes of a partition that are kept; Unlimited keeps all
 	SegmentBytes           int64   // size at which a segment is rolled

@@ -2,8 +2,8 @@
 // are those of Kafka, and of the broker-level settings that nodes report.
 //
 // Each row says how the node honours it (Honour), also if nothing comes of it:
-// Kafka's tools set such keys, and copy them with topics. What people would rely
-// on and would not get is refused, and a key outside the table, too.
+// Kafka's tools set such keys, and copy them with topics. [Unmet] names the values that
+// ask for more than is given. A key outside the table is rejected.
 //
 // The package is pure: no clock, no I/O, no goroutine, no package state that
 // changes. Everything in it is safe for concurrent use.

@@ -18,6 +18,7 @@ const (
 	Inherent                       // the design meets it whatever the value, within the accepted range
 	ByMoves                        // partitions that move between shards are slowed
 	NoEffect                       // accepted and kept, as Kafka's tools expect; the Doc says why nothing comes of it
+	Limited                        // honoured up to a limit that the Doc states, see Unmet
 )
 
 // String returns a short description for documents and tools.
@@ -37,6 +38,8 @@ func (h Honour) String() string {
 		return "applied when partitions move"
 	case NoEffect:
 		return "without effect"
+	case Limited:
+		return "honoured up to a limit"
 	default:
 		return "unknown"
 	}
@@ -149,9 +152,9 @@ var table = []Key{
 		set: intBetween(func(c *Config) *int64 { return &c.MaxDecompressedBytes }, 1, maxInt-8),
 	},
 	{
-		Name: "max.message.bytes", Type: Int, Default: "1048588", Synonym: "message.max.bytes", Honoured: AtAppend,
-		Doc: "The largest record batch, after compression, that the topic takes.",
-		set: intBetween(func(c *Config) *int64 { return &c.MaxMessageBytes }, 0, MaxMessageBytesCap),
+		Name: "max.message.bytes", Type: Int, Default: "1048588", Synonym: "message.max.bytes", Honoured: Limited,
+		Doc: "The largest record batch, after compression, that the topic accepts. Whatever the value, a batch above 64 MiB less 4 KiB, or in a request above socket.request.max.bytes, is rejected with MESSAGE_TOO_LARGE.",
+		set: setMaxMessageBytes,
 	},
 	{
 		Name: "message.timestamp.after.max.ms", Type: Long, Default: "3600000", Synonym: "log.message.timestamp.after.max.ms", Honoured: AtAppend,
@@ -179,9 +182,9 @@ var table = []Key{
 		set: intBetween(func(c *Config) *int64 { return &c.MinCompactionLagMs }, 0, math.MaxInt64),
 	},
 	{
-		Name: "min.insync.replicas", Type: Int, Default: "1", Synonym: "min.insync.replicas", Honoured: Inherent,
-		Doc: "Replicas that have a batch before it is acknowledged. A majority always has it; more than a majority is refused.",
-		set: intBetween(func(c *Config) *int64 { return &c.MinInsyncReplicas }, 1, maxInt),
+		Name: "min.insync.replicas", Type: Int, Default: "1", Synonym: "min.insync.replicas", Honoured: Limited,
+		Doc: "Every write is on disk on a majority of the replicas before it is acknowledged, which meets any value up to that majority. A larger value is not enforced: writes neither wait for more replicas nor fail without them.",
+		set: met(1, maxInt),
 	},
 	{
 		Name: "preallocate", Type: Boolean, Default: "false", Synonym: "log.preallocate", Honoured: NoEffect,
@@ -244,9 +247,9 @@ var table = []Key{
 		set: intBetween(func(c *Config) *int64 { return &c.SegmentMs }, 1, math.MaxInt64),
 	},
 	{
-		Name: "unclean.leader.election.enable", Type: Boolean, Default: "false", Synonym: "unclean.leader.election.enable", Honoured: Inherent,
-		Doc: "Always false: a replica that lacks acknowledged records is never elected.",
-		set: onlyFalse("unclean leader election would lose acknowledged records and is not offered"),
+		Name: "unclean.leader.election.enable", Type: Boolean, Default: "false", Synonym: "unclean.leader.election.enable", Honoured: NoEffect,
+		Doc: "Without effect: a replica that lacks acknowledged records is never elected. A partition without a majority stays unavailable until the majority returns or an operator runs chronik doctor recover-shard.",
+		set: accepted,
 	},
 }
 

@@ -21,7 +21,6 @@ func TestDefaultsAreKafkas(t *testing.T) {
 	require.EqualValues(t, Unlimited, c.RetentionBytes)
 	require.EqualValues(t, 1<<30, c.SegmentBytes)
 	require.EqualValues(t, 604800000, c.SegmentMs)
-	require.EqualValues(t, 1, c.MinInsyncReplicas)
 	require.EqualValues(t, 3600000, c.AfterMaxMs)
 	require.Equal(t, CompressionProducer, c.Compression)
 	require.Equal(t, CreateTime, c.Timestamp)
@@ -72,7 +71,8 @@ func TestParseAcceptsAndRefuses(t *testing.T) {
 		{"compression.type", "uncompressed", true, func(c Config) bool { return c.Compression == CompressionUncompressed }},
 		{"compression.type", "brotli", false, nil},
 		{"max.message.bytes", "67108864", true, func(c Config) bool { return c.MaxMessageBytes == MaxMessageBytesCap }},
-		{"max.message.bytes", "67108865", false, nil},
+		{"max.message.bytes", "67108865", true, func(c Config) bool { return c.MaxMessageBytes == MaxMessageBytesCap }},
+		{"max.message.bytes", "2147483648", false, nil},
 		{"max.message.bytes", "-1", false, nil},
 		{"max.message.bytes", "many", false, nil},
 		{"message.timestamp.type", "LogAppendTime", true, func(c Config) bool { return c.Timestamp == LogAppendTime }},
@@ -91,7 +91,7 @@ func TestParseAcceptsAndRefuses(t *testing.T) {
 		{"flush.messages", "10000", true, func(c Config) bool { return c == Default() }},
 		{"flush.messages", "0", false, nil},
 		{"unclean.leader.election.enable", "False", true, func(c Config) bool { return c == Default() }},
-		{"unclean.leader.election.enable", "true", false, nil},
+		{"unclean.leader.election.enable", "true", true, func(c Config) bool { return c == Default() }},
 		{"unclean.leader.election.enable", "maybe", false, nil},
 		{"min.compaction.lag.ms", "5", true, func(c Config) bool { return c.MinCompactionLagMs == 5 }},
 		{"retention.bytes", "-7", true, func(c Config) bool { return c.RetentionBytes == Unlimited }},

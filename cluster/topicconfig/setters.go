@@ -65,8 +65,8 @@ func oneOf[E ~uint8](field func(*Config) *E, names []string) setter {
 	}
 }
 
-// met accepts every number in the range and stores nothing: the promise holds
-// whatever the value.
+// met accepts every number in the range and stores nothing: the behaviour does not
+// depend on the value.
 func met(low, high int64) setter {
 	return func(_ *Config, value string) error {
 		_, err := parseInt(value, low, high)
@@ -147,5 +147,15 @@ func setRetentionBytes(c *Config, value string) error {
 		return err
 	}
 	c.RetentionBytes = max(n, Unlimited)
+	return nil
+}
+
+// setMaxMessageBytes accepts Kafka's range and stores the limit that takes effect.
+func setMaxMessageBytes(c *Config, value string) error {
+	n, err := parseInt(value, 0, maxInt)
+	if err != nil {
+		return err
+	}
+	c.MaxMessageBytes = min(n, MaxMessageBytesCap)
 	return nil
 }

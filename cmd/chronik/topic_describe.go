@@ -154,6 +154,20 @@ func topicConfigs(ctx context.Context, a *kadm.Client, name string) ([]configInf
 	return configs, nil
 }
 
+// caveat returns a note for a configuration that does not do what its value says.
+func (d *topicDescription) caveat(c *configInfo) string {
+	if k, known := topicconfig.Lookup(c.Key); known && k.Honoured == topicconfig.NoEffect {
+		return ", " + k.Honoured.String()
+	}
+	if c.Value == nil || len(d.Partitions) == 0 {
+		return ""
+	}
+	if instead := topicconfig.Unmet(c.Key, *c.Value, len(d.Partitions[0].Replicas)); instead != "" {
+		return ", but " + instead
+	}
+	return ""
+}
+
 func (d *topicDescription) print(out io.Writer, allConfigs bool) error {
 	text.Fprintf(out, "topic %s, id %s\n\n", d.Name, d.ID)
 	w := newTable(out, "partition", "leader", "epoch", "replicas", "in sync", "start offset", "high watermark")
@@ -168,11 +182,7 @@ func (d *topicDescription) print(out io.Writer, allConfigs bool) error {
 	rows := 0
 	for _, c := range d.Configs {
 		if allConfigs || !c.Default {
-			source := c.Source
-			if k, known := topicconfig.Lookup(c.Key); known && k.Honoured == topicconfig.NoEffect {
-				source += ", " + k.Honoured.String()
-			}
-			w.AppendRow(table.Row{c.Key, orDash(c.Value), source})
+			w.AppendRow(table.Row{c.Key, orDash(c.Value), c.Source + d.caveat(&c)})
 			rows++
 		}
 	}

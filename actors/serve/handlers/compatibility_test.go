@@ -89,7 +89,7 @@ All of Kafka's are accepted and kept. Every other key is refused with INVALID_CO
 `)
 	for _, k := range topicconfig.Keys() {
 		how := k.Honoured.String()
-		if k.Honoured == topicconfig.NoEffect {
+		if k.Honoured == topicconfig.NoEffect || k.Honoured == topicconfig.Limited {
 			how = k.Doc // says why
 		}
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", k.Name, k.Default, how)
@@ -99,8 +99,22 @@ Topics with replication factor 2 get three replicas where there are three nodes:
 write would need both, and stop when one restarts. With two nodes the factor is refused, and so are
 reassignments to two replicas.
 
-For retention.ms, timestamp 0 is no timestamp: a segment that has no later one ages from its last
-write. Kafka takes 0 for the year 1970 and deletes the segment at once.
+Three values ask for more than Chronik gives: max.message.bytes above 64 MiB, min.insync.replicas above
+a majority, and unclean.leader.election.enable=true. They are accepted from feature level 3 on and
+reported as they were set. The table says what applies instead, and so does chronik topic describe.
+
+For retention.ms and segment.ms, timestamp 0 is no timestamp: a segment that has no later one ages from
+its last write. Kafka takes 0 for the year 1970 and deletes the segment immediately.
+
+## Other differences
+
+* LogAppendTime does not decrease within a partition, also across leader changes and moves, unless a
+  clock was more than an hour ahead. Kafka follows the leader's clock.
+* A fetch does not wait for fetch.min.bytes while a partition has more records than the limits allow.
+  Kafka waits unless the consumer is at least a segment behind.
+* A static member that restarts with other topics causes a rebalance. In Kafka it does not (KAFKA-12759).
+* A group id above 32,767 bytes is rejected with INVALID_GROUP_ID. An instance id, protocol type or
+  protocol name above that length is rejected with INVALID_REQUEST.
 `)
 	return b.String()
 }

@@ -63,6 +63,11 @@ func Differences() []Difference {
 			"The cluster makes and keeps them itself.",
 		},
 		{
+			"CreateTopics, AlterConfigs, IncrementalAlterConfigs", "a topic configuration beyond Chronik's limits, before the cluster's level is 3", Allowed,
+			[]*kerr.Error{kerr.InvalidConfig},
+			"Nodes of earlier releases would misread it. chronik cluster features upgrade raises the level.",
+		},
+		{
 			"ElectLeaders", "unclean, for a partition without a leader", Allowed,
 			[]*kerr.Error{kerr.EligibleLeadersNotAvailable},
 			"Nothing acknowledged may get lost: a leader needs a majority.",

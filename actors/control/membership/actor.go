@@ -320,7 +320,12 @@ func (a *Actor) done(ctx *runtime.Context, m jobDone) {
 	case m.err == nil && m.did.kind == nothing:
 		delete(a.unseen, m.shard) // what is left shows in the metadata
 	case m.err == nil:
-		if a.giveAway == nil {
+		switch {
+		case a.giveAway != nil:
+		case m.did.kind == promote || m.did.kind == removeRaft:
+			// The shard may be halfway through a replacement: finish it before other shards begin theirs.
+			a.queue = slices.Insert(a.queue, 0, m.shard)
+		default:
 			a.queue = append(a.queue, m.shard) // there may be a next step
 		}
 		ctx.Logger().Info().Uint64("shard", m.shard).Uint64("replica", m.did.replica).Stringer("step", m.did.kind).Msg("membership changed")

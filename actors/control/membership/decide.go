@@ -63,12 +63,12 @@ func (f *facts) level(replica uint64) bool {
 	return ok && p.Level(f.last)
 }
 
-// decide compares metadata and Raft and returns the next step. What brings them
-// together comes first, then what makes replicas more, then what makes them
-// fewer: a member that leaves waits for its successor, hands leadership over, and
-// goes only if a majority of the others is there.
+// decide compares the metadata with Raft and returns the next step. The removal of an unreachable
+// voter comes first, because it shrinks the quorum. Steps that reconcile the two follow, then
+// additions, then other removals: a leaving member waits for its successor, transfers leadership,
+// and is removed only if a majority of the others responds.
 func decide(f *facts) step {
-	for _, next := range []func() step{f.note, f.yield, f.removeForgotten, f.release, f.removeAbsent, f.add, f.promote, f.leave} {
+	for _, next := range []func() step{f.removeAbsent, f.note, f.yield, f.removeForgotten, f.release, f.add, f.promote, f.leave} {
 		if s := next(); s.kind != nothing {
 			return s
 		}
@@ -86,14 +86,15 @@ func (f *facts) follows(replica uint64) bool {
 	return ok
 }
 
-// note tells the metadata what Raft has done.
+// note records in the metadata what Raft has done. Forgetting a removed replica waits for a
+// promotion that is due: until that one, the shard lacks a voter.
 func (f *facts) note() step {
 	for _, r := range f.shard.Replicas {
 		_, removed := f.members.Removed[r.ReplicaID]
 		switch {
 		case r.Role == metafsm.NonVoter && f.votes(r.ReplicaID):
 			return step{kind: setRole, replica: r.ReplicaID, role: metafsm.Voter}
-		case r.Role == metafsm.Leaving && !f.votes(r.ReplicaID) && !f.follows(r.ReplicaID):
+		case r.Role == metafsm.Leaving && !f.votes(r.ReplicaID) && !f.follows(r.ReplicaID) && f.promote().kind == nothing:
 			return step{kind: forget, replica: r.ReplicaID}
 		case r.Role != metafsm.Leaving && removed && (r.Role == metafsm.NonVoter || f.shard.Voters() > 1):
 			// Its id can never come back; another replica takes its place.

@@ -147,7 +147,8 @@ func (w *world) do(g *group, f *facts, s step) {
 		require.Equal(w.t, uint64(1000), f.progress[s.replica].Match, "promoted before it is level")
 		for _, r := range f.shard.Replicas {
 			if _, votes := v[r.ReplicaID]; votes && r.Role == metafsm.Leaving && !w.up[r.NodeID] && f.image.Broker(r.NodeID).Fenced {
-				require.False(w.t, f.canSpare(r.ReplicaID), "who is away for good counts in a larger majority")
+				needless := len(v)%2 == 0 || f.isSuperseded(r.NodeID)
+				require.False(w.t, needless && f.canSpare(r.ReplicaID), "an absent voter counts in a larger majority")
 			}
 		}
 		if name, ok := n[s.replica]; ok {
@@ -184,7 +185,8 @@ func (w *world) checkRemoval(g *group, f *facts, replica uint64) {
 	}
 	if home := w.home(g.members.Voters[replica]); !w.up[home] && f.image.Broker(home).Fenced {
 		if len(g.members.Voters)%2 == 1 && f.awaitsReplacement(metafsm.Replica{ReplicaID: replica, NodeID: home}) {
-			require.Equal(w.t, promote, f.promote().kind, "it may come back before its successor has the data")
+			require.True(w.t, f.isSuperseded(home), "it may return before its successor votes")
+			require.Equal(w.t, promote, f.promote().kind, "its successor has not caught up")
 		}
 		return // no service is lost with who is away
 	}

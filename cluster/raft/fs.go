@@ -148,6 +148,9 @@ func (d dragonFS) Open(name string, _ ...lvfs.OpenOption) (lvfs.File, error) {
 
 func (d dragonFS) OpenDir(name string) (lvfs.File, error) {
 	info, err := d.Stat(name)
+	if disk, ok := errors.AsType[*diskError](err); ok && isTempDir(name) {
+		disk.absent = true // not a halt: some callers hold a lock that all hosts of the process share
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -162,26 +165,42 @@ func (d dragonFS) OpenForAppend(name string) (lvfs.File, error) {
 	if errors.Is(err, iofs.ErrNotExist) {
 		f, err = d.inner.Create(name)
 	}
+	file, err := d.wrap(f, err)
 	if err != nil {
 		return nil, err
 	}
-	size, err := f.Size()
-	if err != nil {
-		f.Close()
+	if _, err := file.Seek(0, io.SeekEnd); err != nil {
+		file.Close()
 		return nil, err
 	}
-	return &dragonFile{File: f, fs: d, pos: size}, nil
+	return file, nil
 }
 
-func (d dragonFS) Link(string, string) error   { return errors.ErrUnsupported }
-func (d dragonFS) Remove(name string) error    { return d.host.fromDisk(d.inner.Remove(name)) }
-func (d dragonFS) RemoveAll(name string) error { return d.host.fromDisk(d.inner.RemoveAll(name)) }
+func (d dragonFS) Link(string, string) error { return errors.ErrUnsupported }
+func (d dragonFS) Remove(name string) error  { return d.host.fromDisk(d.inner.Remove(name)) }
+
+// isTempDir reports whether Dragonboat prepares or receives a snapshot in a directory. If the removal
+// of such a directory returns an error, Dragonboat opens it, and unless it turns out not to exist,
+// panics without going through its logger. RemoveAll and OpenDir prevent that.
+func isTempDir(name string) bool {
+	return strings.HasSuffix(name, recordDir) || strings.HasSuffix(name, ".receiving")
+}
+
+func (d dragonFS) RemoveAll(name string) error {
+	err := d.host.fromDisk(d.inner.RemoveAll(name))
+	if isTempDir(name) {
+		err = unlessRoomless(err) // the next start removes it
+		haltFor([]any{err})
+	}
+	return err
+}
+
 func (d dragonFS) Rename(oldname, newname string) error {
 	return d.unlessFull(oldname, d.inner.Rename(oldname, newname))
 }
 
 func (d dragonFS) ReuseForWrite(oldname, newname string) (lvfs.File, error) {
-	if err := d.inner.Rename(oldname, newname); err != nil {
+	if err := d.Rename(oldname, newname); err != nil {
 		return nil, err
 	}
 	f, err := d.inner.OpenReadWrite(newname)
@@ -192,7 +211,10 @@ func (d dragonFS) MkdirAll(dir string, _ os.FileMode) error {
 	return d.unlessFull(dir, d.inner.MkdirAll(dir))
 }
 
-func (d dragonFS) Lock(name string) (io.Closer, error) { return d.inner.Lock(name) }
+func (d dragonFS) Lock(name string) (io.Closer, error) {
+	lock, err := d.inner.Lock(name)
+	return lock, d.host.fromDisk(err)
+}
 
 func (d dragonFS) List(dir string) ([]string, error) {
 	names, err := d.inner.List(dir)
@@ -216,7 +238,7 @@ func (d dragonFS) GetDiskUsage(path string) (lvfs.DiskUsage, error) {
 		AvailBytes: u.AvailBytes,
 		TotalBytes: u.TotalBytes,
 		UsedBytes:  u.TotalBytes - min(u.AvailBytes, u.TotalBytes),
-	}, err
+	}, d.host.fromDisk(err)
 }
 
 // fileInfo is a vfs.FileInfo in the shape of package os.
@@ -253,9 +275,17 @@ const syncAbove = 1 << 20
 // Close closes the file, and syncs it if much was written.
 func (f *dragonFile) Close() error {
 	if f.written < syncAbove {
-		return f.File.Close()
+		return f.close()
 	}
-	return errors.Join(f.Sync(), f.File.Close())
+	return errors.Join(f.Sync(), f.close())
+}
+
+func (f *dragonFile) close() error { return f.fs.unlessFull(f.Name(), f.File.Close()) }
+
+// ReadAt implements lvfs.File.
+func (f *dragonFile) ReadAt(p []byte, off int64) (int, error) {
+	n, err := f.File.ReadAt(p, off)
+	return n, f.fs.host.fromDisk(err)
 }
 
 func (d dragonFS) wrap(f vfs.File, err error) (lvfs.File, error) {
@@ -271,7 +301,7 @@ func (f *dragonFile) Read(p []byte) (int, error) {
 	if n > 0 && errors.Is(err, io.EOF) {
 		err = nil
 	}
-	return n, f.fs.host.fromDisk(err)
+	return n, err
 }
 
 // WriteAt, Sync and Write wait for room, or give up a snapshot record.
@@ -301,7 +331,7 @@ func (f *dragonFile) Seek(offset int64, whence int) (int64, error) {
 	case io.SeekEnd:
 		size, err := f.Size()
 		if err != nil {
-			return 0, err
+			return 0, f.fs.host.fromDisk(err)
 		}
 		f.pos = size + offset
 	default:

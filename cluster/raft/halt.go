@@ -6,15 +6,19 @@ import (
 	"io/fs"
 )
 
-// Dragonboat bears some errors of the disk and panics over the others, on any of its goroutines. It
-// logs the error first, but to a logger that all hosts of a process share. So each error takes along
-// whom to tell.
+// Dragonboat tolerates some disk errors and panics on the others, on any of its goroutines. It logs
+// the error first, but to a logger that all hosts of a process share. So each error carries the
+// callback of its host.
 
 // diskError is an error of the disk on its way through Dragonboat.
 type diskError struct {
 	error
 	onHalt func(error)
+	absent bool // the file also counts as not existing, see isTempDir
 }
+
+// Is implements the interface of errors.Is.
+func (e *diskError) Is(target error) bool { return e.absent && target == fs.ErrNotExist }
 
 // Unwrap returns the disk's own error.
 func (e *diskError) Unwrap() error { return e.error }
@@ -25,7 +29,7 @@ func (h *Host) fromDisk(err error) error {
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return &diskError{err, h.opts.OnHalt}
+	return &diskError{error: err, onHalt: h.opts.OnHalt}
 }
 
 // haltFor tells a host's owner if one of the causes of a panic is that host's disk.

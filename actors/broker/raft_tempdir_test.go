@@ -1,0 +1,43 @@
+//go:build integration
+
+package broker_test
+
+import (
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"chronik/actors/broker"
+	"chronik/wal/vfs"
+)
+
+// Goal: Dragonboat does not panic if the disk fails while it abandons a snapshot record. Method: a
+// failed Stat makes it abandon one; then the sync after the removal fails, and the Stat after that.
+func TestDiskErrorsWhileASnapshotRecordIsAbandoned(t *testing.T) {
+	t.Parallel()
+	fault := vfs.NewFault(vfs.NewMem(1))
+	var failed atomic.Int32
+	disk := grudging{grudging{fault, "finalDirExists", func() {}}, "MustRemoveTempDir", func() { failed.Add(1) }}
+	b := startOn(t, disk, func(c *broker.Config) {
+		c.RetainLogBytes, c.CheckpointInterval, c.ShutdownTimeout = 1, 20*time.Millisecond, time.Second
+	})
+	r := dial(t, b)
+	createTopic(t, r, "t", nil)
+	eventually(t, func() bool {
+		require.Zero(t, produceOne(r, "t", 0, records("a")).ErrorCode)
+		return failed.Load() >= 4
+	})
+
+	fault.Inject(vfs.Rule{Ops: vfs.OpRemove, Path: "*.generating", Err: syscall.EIO})
+	cl := client(t, b)
+	eventually(t, func() bool {
+		cl.TryProduce(t.Context(), &kgo.Record{Topic: "t"}, nil)
+		return len(b.Fatal()) > 0
+	}, "a directory that cannot be removed ends the node")
+	require.ErrorIs(t, <-b.Fatal(), syscall.EIO)
+	require.Error(t, b.Close(t.Context()))
+}

@@ -59,6 +59,10 @@ type slot struct {
 	nodes   []int32 // members that stay, preferred leader first
 	healthy bool    // a majority of the voters is on live nodes, and none on a cordoned one
 	load    int     // partitions, planned ones included
+	// exposed is set if it has several replicas and loses its quorum with one rack.
+	exposed bool
+	// requested is set if it was made for a replica set or factor that a request named.
+	requested bool
 }
 
 // NewPlanner returns a planner for an image.
@@ -71,7 +75,7 @@ func NewPlanner(i *metafsm.Image, p Params) *Planner {
 		}
 		pl.shards = append(pl.shards, &slot{
 			id: s.ID, kind: s.Kind, factor: effectiveFactor(s, pl.layout.registered), nodes: stayingNodes(s),
-			healthy: pl.healthy(s), load: s.NumPartitions(),
+			healthy: pl.healthy(s), load: s.NumPartitions(), exposed: isExposed(i, stayingNodes(s)), requested: s.Factor != 0,
 		})
 	}
 	for _, m := range i.Moves() {
@@ -184,7 +188,7 @@ func (pl *Planner) place(plan Plan, kind metafsm.ShardKind, n int, manual [][]in
 // fork returns a copy that can be thrown away.
 func (pl *Planner) fork() *Planner {
 	c := *pl
-	c.layout = &layout{registered: pl.layout.registered}
+	c.layout = &layout{image: pl.image, registered: pl.layout.registered}
 	for _, n := range pl.layout.nodes {
 		n := *n
 		c.layout.nodes = append(c.layout.nodes, &n)
@@ -255,10 +259,17 @@ func (pl *Planner) candidates(plan *Plan, kind metafsm.ShardKind, n int) ([]*slo
 		return nil, err
 	}
 	got := filter(pl.shards, fits)
-	if healthy := filter(got, func(s *slot) bool { return s.healthy }); len(healthy) > 0 {
-		return healthy, nil
+	got = prefer(got, func(s *slot) bool { return s.healthy })
+	// One topic's manual assignment must not put other topics into a single rack.
+	return prefer(got, func(s *slot) bool { return !s.requested || !s.exposed }), nil
+}
+
+// prefer returns the slots that keep accepts, or all of them if it accepts none.
+func prefer(in []*slot, keep func(*slot) bool) []*slot {
+	if out := filter(in, keep); len(out) > 0 {
+		return out
 	}
-	return got, nil
+	return in
 }
 
 // createUsual makes the shards that every cluster has.
@@ -326,7 +337,10 @@ func (pl *Planner) create(plan *Plan, c metafsm.CreateShard) error {
 		factor = metafsm.TargetFactor(pl.layout.registered)
 	}
 	plan.NewShards = append(plan.NewShards, c)
-	pl.shards = append(pl.shards, &slot{id: c.ID, kind: c.ShardKind, factor: factor, nodes: c.Nodes, healthy: true})
+	pl.shards = append(pl.shards, &slot{
+		id: c.ID, kind: c.ShardKind, factor: factor, nodes: c.Nodes, healthy: true,
+		exposed: isExposed(pl.image, c.Nodes), requested: c.Factor != 0,
+	})
 	pl.nextShard = c.ID + 1
 	return nil
 }

@@ -65,7 +65,7 @@ func (l *layout) replaceIdle(i *metafsm.Image, s *metafsm.Shard, r metafsm.Repli
 			comes = comes || l.mayGet(m.NodeID)
 		}
 	}
-	next := l.next(s.Kind, stayingNodes(s), taken(s), false)
+	next := l.next(s.Kind, stayingWithout(s, r.NodeID), taken(s), false)
 	leave := &metafsm.SetReplicaRole{Shard: s.ID, ReplicaID: r.ReplicaID, Role: metafsm.Leaving}
 	switch {
 	case live <= s.Voters()/2, r.Role == metafsm.Voter && !isUnused(i, s):

@@ -109,7 +109,7 @@ func (e *evacuation) candidate(s *metafsm.Shard) *node {
 	if s.Kind == metafsm.Meta || stay+e.coming(s) >= max(1, WantedVoters(e.image, s, e.params)) {
 		return nil
 	}
-	return e.layout.next(s.Kind, stayingNodes(s), append(taken(s), e.node), false)
+	return e.layout.next(s.Kind, stayingWithout(s, e.node), append(taken(s), e.node), false)
 }
 
 // refuse tells if the member may not leave, and notes why.

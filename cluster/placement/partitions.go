@@ -34,7 +34,8 @@ const (
 // EvenPartitions returns moves after which no live node is more than a tenth off the mean
 // in the bytes that it stores or is to lead, or in the number of partitions of either
 // kind that it is to lead, as far as whole partitions allow it. Partitions
-// move to shards of their kind and factor whose members are alive; those that
+// move to shards of their kind and factor whose members are alive, and never from a shard
+// that survives the loss of a rack to one that does not; those that
 // move already count where they go and stay on their way. sizes are in bytes, by
 // partition id; what is not in it is left alone. Of the moves that serve, the
 // ones that help most come first.
@@ -179,7 +180,8 @@ func (b *partitionBalance) best() (best exchange, ok bool) {
 	best.gain = evenBytes * evenBytes
 	for _, from := range b.shards {
 		for _, to := range b.shards {
-			if from == to || len(from.parts) == 0 || to.kind != from.kind || to.factor != from.factor || !to.healthy || !b.live(to) {
+			if from == to || len(from.parts) == 0 || to.kind != from.kind || to.factor != from.factor || !to.healthy || !b.live(to) ||
+				to.exposed && !from.exposed {
 				continue
 			}
 			if x := b.try(from, to); x.gain > best.gain {

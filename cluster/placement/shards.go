@@ -154,15 +154,15 @@ func AbsentSuccessor(i *metafsm.Image, s *metafsm.Shard) int32 {
 
 // WantedVoters returns how many of a shard's members should vote: all for data
 // and coordination shards, an odd number up to Params.MetaVoters for the
-// metadata shard once there are three nodes. The caller promotes a non-voter
-// only when it is whole (R16).
+// metadata shard once there are three nodes, and fewer if only that survives the
+// loss of a rack. The caller promotes a non-voter only when it has caught up (R16).
 func WantedVoters(i *metafsm.Image, s *metafsm.Shard, p Params) int {
 	p.EnsureDefaults()
 	nodes := len(i.Brokers())
 	if s.Kind != metafsm.Meta {
 		return int(effectiveFactor(s, nodes))
 	}
-	wanted := oddVoters(nodes, p)
+	wanted := rackSafeVoters(i, oddVoters(nodes, p))
 	// Votes are added for nodes that are there. One that is away may be a former self of
 	// another, and with each of these a majority would take more of those that live.
 	live := 0
@@ -204,6 +204,11 @@ func stayingNodes(s *metafsm.Shard) []int32 {
 	return out
 }
 
+// stayingWithout returns stayingNodes without a node that is about to be replaced.
+func stayingWithout(s *metafsm.Shard, node int32) []int32 {
+	return slices.DeleteFunc(stayingNodes(s), func(n int32) bool { return n == node })
+}
+
 // taken returns the nodes on which the shard still has any member.
 func taken(s *metafsm.Shard) []int32 {
 	out := make([]int32, 0, len(s.Replicas))
@@ -215,23 +220,23 @@ func taken(s *metafsm.Shard) []int32 {
 
 // layout counts what each live node carries.
 type layout struct {
+	image      *metafsm.Image
 	nodes      []*node // live ones, sorted by id
 	registered int     // brokers, fenced ones included
 }
 
 type node struct {
 	id       int32
-	rack     string
 	cordoned bool
 	leads    [metafsm.Data + 1]int // shards it is the preferred leader of, by kind
 	replicas int                   // of coordination and data shards
 }
 
 func newLayout(i *metafsm.Image) *layout {
-	l := &layout{registered: len(i.Brokers())}
+	l := &layout{image: i, registered: len(i.Brokers())}
 	for _, b := range i.Brokers() {
 		if !b.Fenced {
-			l.nodes = append(l.nodes, &node{id: b.ID, rack: b.Rack, cordoned: b.Cordoned})
+			l.nodes = append(l.nodes, &node{id: b.ID, cordoned: b.Cordoned})
 		}
 	}
 	for _, s := range i.Shards() {
@@ -297,10 +302,9 @@ func (l *layout) pick(kind metafsm.ShardKind, factor int, notFirst []int32) []in
 	return set
 }
 
-// next returns the live node that a member goes to: not on an excluded or a
-// cordoned node (which has the metadata, like every other), in
-// a rack that the members are not in if there is one, with the fewest leaders
-// (for the first) or replicas; nil if there is none.
+// next returns the live node for a new member, or nil. It is not excluded, and cordoned only
+// for the metadata shard. It is in the rack with the fewest of the members that stay, and has
+// the fewest preferred leaders (for the first member) or replicas.
 func (l *layout) next(kind metafsm.ShardKind, members, excluded []int32, leader bool) *node {
 	var best *node
 	var bestKey [4]int
@@ -308,25 +312,13 @@ func (l *layout) next(kind metafsm.ShardKind, members, excluded []int32, leader 
 		if slices.Contains(excluded, n.id) || slices.Contains(members, n.id) || n.cordoned && kind != metafsm.Meta {
 			continue
 		}
-		key := [4]int{0, 0, n.replicas, int(n.id)}
+		key := [4]int{rackMates(l.image, n.id, members), 0, n.replicas, int(n.id)}
 		if leader {
 			key[1] = n.leads[kind]
-		} else if l.sharesRack(n, members) {
-			key[0] = 1
 		}
 		if best == nil || slices.Compare(key[:], bestKey[:]) < 0 {
 			best, bestKey = n, key
 		}
 	}
 	return best
-}
-
-func (l *layout) sharesRack(n *node, members []int32) bool {
-	if n.rack == "" {
-		return false
-	}
-	return slices.ContainsFunc(members, func(id int32) bool {
-		m := l.node(id)
-		return m != nil && m.rack == n.rack
-	})
 }

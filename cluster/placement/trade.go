@@ -20,7 +20,7 @@ func (b *partitionBalance) bestTrade() (best trade, ok bool) {
 		for _, large := range b.shards {
 			count := b.count[small.kind]
 			if small.kind != large.kind || small.factor != large.factor || count[small.nodes[0]]-count[large.nodes[0]] < 2 ||
-				len(large.parts) == 0 || !small.healthy || !large.healthy || !b.live(small) || !b.live(large) {
+				len(large.parts) == 0 || small.exposed != large.exposed || !small.healthy || !large.healthy || !b.live(small) || !b.live(large) {
 				continue
 			}
 			if n, g := b.tryTrade(small, large); g > gain {

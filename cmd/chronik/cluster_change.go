@@ -124,7 +124,7 @@ func newClusterRebalance() *cobra.Command {
 	var f adminFlags
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use: "rebalance", Short: "Spread leaders, replicas and bytes evenly over the nodes",
+		Use: "rebalance", Short: "Spread leaders, replicas and bytes evenly over the nodes and racks",
 		Long: `Spread leaders, replicas and bytes evenly over the nodes, for example after one has
 joined: preferred leaders are chosen anew where a node has two more than another
 that could take one, and preferred leaders lead. Nodes with fewer replicas than
@@ -133,6 +133,10 @@ Then partitions move to other shards, online and throttled as well
 (--move-bytes-per-second), until each node is within a tenth of the mean in what it
 stores and leads. Interrupting the command stops nothing that is under way;
 repeating it goes on.
+
+With --rack, the replicas of every shard are first spread over the racks, also those
+of manual assignments. With three or more racks the metadata voters are spread last:
+a node that gives up its vote restarts itself, one node at a time.
 
 ` + changeHelp,
 		Example: `  chronik cluster rebalance --dry-run

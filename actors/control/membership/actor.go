@@ -248,7 +248,7 @@ func ownReplica(image *metafsm.Image, s *metafsm.Shard, name string) uint64 {
 // needsLook tells without asking Raft if there may be something to do: reading
 // a membership costs a round of heartbeats.
 func needsLook(image *metafsm.Image, s *metafsm.Shard, opts Options) bool {
-	if !metafsmSettled(s) || s.Voters() != min(placement.WantedVoters(image, s, opts.Placement), len(s.Replicas)) {
+	if !metafsmSettled(s) || s.Voters() < min(placement.WantedVoters(image, s, opts.Placement), len(s.Replicas)) {
 		return true
 	}
 	if self := image.BrokerByName(opts.Self); self != nil &&

@@ -116,17 +116,37 @@ func (f *facts) add() step {
 	return step{}
 }
 
-// promote makes voters of level members while there are too few. The only voter
-// gets company in any case: it could not leave otherwise.
+// promote promotes caught-up members while there are too few voters, from the rack with the
+// fewest voters first. A sole voter gets a second one in any case: it could not leave otherwise.
 func (f *facts) promote() step {
 	wanted := placement.WantedVoters(f.image, f.shard, f.params)
 	few := f.shard.Voters() < wanted || f.shard.Voters() == 1 && f.shard.Kind != metafsm.Meta
 	for _, r := range f.shard.Replicas {
-		if f.follows(r.ReplicaID) && f.level(r.ReplicaID) && !f.parts(r) && (r.Role == metafsm.Voter || r.Role == metafsm.NonVoter && few && !f.cordoned(r.ReplicaID)) {
+		if f.mayVote(r) && (r.Role == metafsm.Voter || r.Role == metafsm.NonVoter && few && !f.cordoned(r.ReplicaID) && !f.defers(r)) {
 			return step{kind: promote, replica: r.ReplicaID}
 		}
 	}
 	return step{}
+}
+
+// mayVote reports whether a replica is a caught-up non-voter in Raft whose node stays.
+func (f *facts) mayVote(r metafsm.Replica) bool {
+	return f.follows(r.ReplicaID) && f.level(r.ReplicaID) && !f.parts(r)
+}
+
+// defers reports whether a non-voter of the metadata shard leaves the vote to one in a rack with
+// fewer voters. Raft cannot demote a voter, so it also waits for one that is still catching up,
+// unless an unreachable voter needs a successor.
+func (f *facts) defers(r metafsm.Replica) bool {
+	if f.shard.Kind != metafsm.Meta {
+		return false
+	}
+	urgent, share := slices.ContainsFunc(f.shard.Replicas, f.isAbsent), placement.VotersInRack(f.image, f.shard, r.NodeID)
+	return slices.ContainsFunc(f.shard.Replicas, func(o metafsm.Replica) bool {
+		b := f.image.Broker(o.NodeID)
+		return o.Role == metafsm.NonVoter && b != nil && !b.Cordoned && (f.mayVote(o) || !urgent && !b.Fenced) &&
+			placement.VotersInRack(f.image, f.shard, o.NodeID) < share
+	})
 }
 
 // leave takes members out of Raft that are to leave.

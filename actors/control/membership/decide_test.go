@@ -48,6 +48,7 @@ type world struct {
 	groups map[uint64]*group
 	up     map[int32]bool
 	parts  map[int32]bool // nodes that are about to stop
+	params placement.Params
 }
 
 var params = placement.Params{MetaVoters: 3}
@@ -55,7 +56,7 @@ var params = placement.Params{MetaVoters: 3}
 func newWorld(t *rapid.T) *world { return newWorldOf(t, rapid.IntRange(1, 5).Draw(t, "nodes")) }
 
 func newWorldOf(t *rapid.T, n int) *world {
-	w := &world{t: t, m: metafsm.New(), groups: make(map[uint64]*group), up: make(map[int32]bool), parts: make(map[int32]bool)}
+	w := &world{t: t, params: params, m: metafsm.New(), groups: make(map[uint64]*group), up: make(map[int32]bool), parts: make(map[int32]bool)}
 	var members []metafsm.Member
 	for i := range min(n, 3) {
 		members = append(members, metafsm.Member{Name: fmt.Sprintf("n%d", i+1), ReplicaID: uint64(i + 1)})
@@ -112,7 +113,7 @@ func (w *world) look(id uint64, image *metafsm.Image, level func(uint64) bool, l
 	if s == nil || g.leader == 0 || !w.hasQuorum(g) || !slices.Contains(w.live(g), g.leader) {
 		return step{}
 	}
-	f := &facts{image: image, shard: s, self: g.leader, members: g.members, progress: map[uint64]raft.Progress{}, last: 1000, settled: true, params: params, nodes: alike{}, parting: func(n int32) bool { return w.parts[n] }}
+	f := &facts{image: image, shard: s, self: g.leader, members: g.members, progress: map[uint64]raft.Progress{}, last: 1000, settled: true, params: w.params, nodes: alike{}, parting: func(n int32) bool { return w.parts[n] }}
 	for _, set := range []map[uint64]string{g.members.Voters, g.members.NonVoters} {
 		for r, name := range set {
 			p := raft.Progress{ReplicaID: r, Match: 1, Active: w.up[w.home(name)]}
@@ -197,10 +198,10 @@ func (w *world) checkRemoval(g *group, f *facts, replica uint64) {
 		}
 	}
 	if placement.ReplacementComing(f.image, f.shard) {
-		require.GreaterOrEqual(w.t, stay, placement.WantedVoters(f.image, f.shard, params), "a replacement is coming")
+		require.GreaterOrEqual(w.t, stay, placement.WantedVoters(f.image, f.shard, w.params), "a replacement is coming")
 	}
 	if home := w.home(g.members.Voters[replica]); w.up[home] && !w.parts[home] && len(g.members.Voters) > 2 && placement.AbsentSuccessor(f.image, f.shard) != 0 {
-		require.GreaterOrEqual(w.t, stay, placement.WantedVoters(f.image, f.shard, params), "its successor is only away")
+		require.GreaterOrEqual(w.t, stay, placement.WantedVoters(f.image, f.shard, w.params), "its successor is only away")
 	}
 }
 

@@ -7,8 +7,8 @@ import (
 	"chronik/cluster/placement"
 )
 
-// rebalance makes preferred leaders even and lets them lead, then the number of
-// replicas, so that each node can get its share, and then bytes by moving partitions.
+// rebalance evens out preferred leaders and transfers leadership to them. Then it spreads replicas
+// over racks and nodes, evens out bytes by moving partitions, and last spreads the metadata voters.
 func (x *changing) rebalance(ctx context.Context, dryRun bool) error {
 	if err := x.evenLeaders(ctx, dryRun); err != nil {
 		return err
@@ -16,11 +16,15 @@ func (x *changing) rebalance(ctx context.Context, dryRun bool) error {
 	if !x.out.Done && !dryRun {
 		return nil // the rest follows once leaders lead
 	}
-	if even, err := x.evenReplicas(ctx, dryRun); err != nil || !even {
-		x.out.Done = false
+	even, err := x.evenReplicas(ctx, dryRun)
+	x.out.Done = x.out.Done && even
+	if err == nil && even {
+		err = x.evenPartitions(ctx, dryRun)
+	}
+	if err != nil || !x.out.Done && !dryRun {
 		return err
 	}
-	return x.evenPartitions(ctx, dryRun)
+	return x.spreadVoters(ctx, dryRun)
 }
 
 // replacementsAtOnce is how many shards get another member at the same time.

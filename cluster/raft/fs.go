@@ -223,10 +223,14 @@ func (d dragonFS) List(dir string) ([]string, error) {
 
 func (d dragonFS) Stat(name string) (os.FileInfo, error) {
 	info, err := d.inner.Stat(name)
-	if err != nil {
-		return nil, d.host.fromDisk(err)
+	if err == nil {
+		return fileInfo{info}, nil
 	}
-	return fileInfo{info}, nil
+	err = d.host.fromDisk(err)
+	if strings.HasSuffix(name, ".gbsnap") {
+		haltFor([]any{err}) // Dragonboat's panic on a snapshot file names the path, but not the error
+	}
+	return nil, err
 }
 
 func (d dragonFS) PathBase(path string) string    { return filepath.Base(path) }

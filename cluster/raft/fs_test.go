@@ -91,3 +91,15 @@ func TestRemovalOfATempDirNeverPanics(t *testing.T) {
 		require.ErrorIs(t, errors.Join(*halts...), syscall.EIO)
 	}
 }
+
+// Goal: a snapshot file that cannot be examined halts the host, and one that does not exist does not.
+func TestFailedStatOfASnapshotFileHalts(t *testing.T) {
+	t.Parallel()
+	d, disk, halts := faultyFS(t)
+	name := "/d/" + chunkFile(1)
+	require.ErrorIs(t, errOf(d.Stat(name)), fs.ErrNotExist)
+	require.Empty(t, *halts)
+	disk.Inject(vfs.Rule{Ops: vfs.OpStat, Err: syscall.EIO})
+	require.Error(t, errOf(d.Stat(name)))
+	require.ErrorIs(t, errors.Join(*halts...), syscall.EIO)
+}

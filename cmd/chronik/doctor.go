@@ -25,7 +25,7 @@ func newDoctor() *cobra.Command {
   chronik doctor recover-shard --data-dir ./chronik-data --all --dry-run`,
 		Args: noSubcommand, RunE: needSubcommand,
 	}
-	cmd.AddCommand(newDoctorCheck(), newDoctorReady(), newDoctorInspect(), newDoctorRecover())
+	cmd.AddCommand(newDoctorCheck(), newDoctorReady(), newDoctorInspect(), newDoctorRecover(), newDoctorRepair())
 	return cmd
 }
 

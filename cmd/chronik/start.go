@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"chronik/actors/broker"
+	"chronik/cluster/replica"
 	"chronik/cmd/chronik/heap"
 	"chronik/wal"
-	"chronik/wal/checkpoint"
 )
 
 func newStart() *cobra.Command {
@@ -223,16 +223,14 @@ func fatal(err error) error {
 	return storageFailure(err)
 }
 
-// storageFailure says what is wrong with the storage, and what to do about
-// damage that only a whole node can be rebuilt from.
+// storageFailure describes a storage error and, if files are corrupt or missing, the next step.
 func storageFailure(err error) error {
-	var (
-		log   *wal.CorruptionError
-		state *checkpoint.CorruptionError
-	)
-	if errors.As(err, &log) || errors.As(err, &state) {
-		return &exitError{broker.ExitStorage, fmt.Errorf("storage failure: %w; if the other nodes of its cluster run, have one of them remove this node "+
-			"('chronik cluster remove NODE'), and start it with an empty data directory: it is filled from them", err)}
+	const rejoin = "if the other nodes of its cluster run, have one of them remove this node ('chronik cluster remove NODE'), " +
+		"and start it with an empty data directory: it is filled from them"
+	if _, corrupt := errors.AsType[*wal.CorruptionError](err); corrupt {
+		err = fmt.Errorf("%w; %s; on a single node, restore a copy of the data directory, or start with an empty one and run 'chronik restore'", err, rejoin)
+	} else if replica.IsUnsound(err) {
+		err = fmt.Errorf("%w; on a single node, run 'chronik doctor repair --data-dir DIRECTORY', which keeps the other shards; %s", err, rejoin)
 	}
 	return &exitError{broker.ExitStorage, fmt.Errorf("storage failure: %w", err)}
 }

@@ -74,6 +74,18 @@ type stopped struct {
 // openStopped opens a data directory for a tool. The errors are sentences;
 // errors.Is finds [ErrInUse] in them.
 func openStopped(fsys vfs.FS, dir string, log zerolog.Logger) (*stopped, error) {
+	s, err := openStoppedLog(fsys, dir, log)
+	if err != nil {
+		return nil, err
+	}
+	if s.image, err = replica.SurveyMeta(s.wal, s.metaOptions()); err != nil {
+		return nil, errors.Join(err, s.close())
+	}
+	return s, nil
+}
+
+// openStoppedLog is openStopped without loading the metadata.
+func openStoppedLog(fsys vfs.FS, dir string, log zerolog.Logger) (*stopped, error) {
 	s := &stopped{fsys: fsys, dir: dir, log: log}
 	path := filepath.Join(dir, IdentityFile)
 	raw, err := vfs.ReadFile(fsys, path)
@@ -96,19 +108,11 @@ func openStopped(fsys vfs.FS, dir string, log zerolog.Logger) (*stopped, error) 
 	if err != nil {
 		return nil, err
 	}
-	if err := s.open(); err != nil {
-		return nil, errors.Join(err, s.close())
-	}
-	return s, nil
-}
-
-func (s *stopped) open() (err error) {
 	s.wal, err = wal.Open(wal.Options{FS: s.fsys, Dir: filepath.Join(s.dir, LogDir), Logger: s.log})
 	if err != nil {
-		return fmt.Errorf("write-ahead log: %w", err)
+		return nil, errors.Join(fmt.Errorf("write-ahead log: %w", err), s.close())
 	}
-	s.image, err = replica.SurveyMeta(s.wal, s.metaOptions())
-	return err
+	return s, nil
 }
 
 func (s *stopped) close() error {

@@ -128,6 +128,7 @@ func (m *Machine) Apply(index uint64, cmd []byte, out *Result) {
 		return
 	}
 	m.advanceTime(e.TimeMs)
+	out.markerMs = m.markerTime(e.TimeMs)
 	m.chain.entry(index, out)
 	m.applyItems(&e, out)
 }
@@ -274,13 +275,26 @@ func leaderEpoch(base int32, term uint64) int32 {
 	return int32(min(int64(base)+int64(min(term, math.MaxInt32)), math.MaxInt32))
 }
 
+// untimedMarkersLevel is the level from which an entry without a time writes markers without one.
+const untimedMarkersLevel = 3
+
+// markerTime returns the timestamp of an entry's markers. An entry has no time while its leader
+// doubts the clock after a boot. The machine's time may be days old then, and retention would
+// date the marker's segment by it.
+func (m *Machine) markerTime(entryMs int64) int64 {
+	if entryMs == 0 && m.level >= untimedMarkersLevel {
+		return 0
+	}
+	return m.timeMs
+}
+
 // controlBatch builds a transaction marker in the result's arena. Its bytes
 // depend on the item and the machine's time alone, so replicas agree on them.
 func (m *Machine) controlBatch(out *Result, mk *entry.Marker, base int64, epoch int32) []byte {
 	start := len(out.arena)
 	out.arena = batch.AppendMarker(out.arena, batch.Marker{
 		ProducerID: mk.ProducerID, ProducerEpoch: mk.ProducerEpoch,
-		CoordinatorEpoch: mk.CoordinatorEpoch, Commit: mk.Commit, TimestampMs: m.timeMs,
+		CoordinatorEpoch: mk.CoordinatorEpoch, Commit: mk.Commit, TimestampMs: out.markerMs,
 	})
 	b := batch.Batch(out.arena[start:len(out.arena):len(out.arena)])
 	b.SetBaseOffset(base)

@@ -71,7 +71,8 @@ type Result struct {
 	Items   []ItemResult // one per item, in order; empty unless Applied
 	Aborted []AbortedRow // rows for the transaction indexes, in order
 
-	arena []byte // holds the control batches that Items point to
+	markerMs int64  // timestamp of the entry's markers
+	arena    []byte // holds the control batches that Items point to
 }
 
 // AbortedRow is a transaction that an entry aborted, with its partition.

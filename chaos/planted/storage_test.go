@@ -37,7 +37,7 @@ var storageBugs = []bug{
 		test: "TestFlushGivesMemoryBackAsItWrites",
 	},
 	{
-		name: "min.compaction.lag.ms is in seconds", file: "wal/partlog/clean.go",
+		name: "min.compaction.lag.ms is in seconds", file: "wal/partlog/clean_plan.go",
 		right: "maxTs > p.opts.NowMs-p.opts.MinLagMs", wrong: "maxTs > p.opts.NowMs-p.opts.MinLagMs*1000",
 		test: "TestRecordsAreCleanedAfterTheirLag",
 	},

@@ -24,6 +24,9 @@ type Holding struct {
 	Epoch     int32 // leader epoch in the present term (R2)
 }
 
+// Term returns the shard's Raft term at the time of the holding.
+func (h Holding) Term() uint64 { return uint64(h.Epoch - h.EpochBase) } //nolint:gosec // never negative (R2)
+
 // Holding tells what the replica has of a partition as of now. Goroutine-safe.
 func (d *Data) Holding(partition uint64) Holding {
 	if !d.isOpened() {

@@ -24,7 +24,8 @@ type dataSnapshot struct {
 // sentLog is a partition's log that is sent from an offset on.
 type sentLog struct {
 	log       *partlog.Log
-	view      *partlog.View
+	frozen    *partlog.Frozen
+	view      *partlog.View // of frozen
 	epochBase int32
 	from      int64 // the log start offset, or what the receiver holds up to there
 }
@@ -32,7 +33,7 @@ type sentLog struct {
 var errNoLog = errors.New("partition has no log")
 
 // PrepareSnapshot implements raft.StateMachine. It costs as much as the
-// capture of a full checkpoint, and a pointer for each partition.
+// capture of a full checkpoint, and a copy of the view of each partition.
 func (d *Data) PrepareSnapshot() raft.Snapshot {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -42,8 +43,8 @@ func (d *Data) PrepareSnapshot() raft.Snapshot {
 	for _, r := range s.records {
 		p, ok := d.machine.Partition(r.Key)
 		if l := d.store.Log(r.Key); ok && l != nil {
-			v := l.View()
-			s.logs[r.Key] = &sentLog{log: l, view: v, epochBase: p.EpochBase(), from: v.LogStart()}
+			f := l.Freeze()
+			s.logs[r.Key] = &sentLog{log: l, frozen: f, view: f.View(), epochBase: p.EpochBase(), from: f.View().LogStart()}
 		}
 	}
 	return s
@@ -116,11 +117,11 @@ func (s *dataSnapshot) saveLog(out *snapshotWriter, id uint64, stop <-chan struc
 			return raft.ErrStopped
 		default:
 		}
-		if err := v.Read(&r, offset, readBytes, true, end); err != nil {
+		if err := l.frozen.Read(&r, offset, readBytes); err != nil {
 			return fmt.Errorf("partition %d at %d: %w", id, offset, err)
 		}
-		if r.Bytes == 0 {
-			return fmt.Errorf("partition %d at %d: %w", id, offset, io.ErrUnexpectedEOF)
+		if r.Bytes == 0 { // compaction has removed the rest
+			r.Bufs = append(r.Bufs, partlog.AppendFillers(nil, v.Epochs(), offset, end))
 		}
 		if offset == l.from {
 			// The offset may lie inside the first batch, or before it where

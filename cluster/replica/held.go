@@ -97,8 +97,8 @@ func parseHeld(b []byte) map[uint64]held {
 	return out
 }
 
-// LeaveOut implements raft.Snapshot. What is compacted behind the part that the receiver
-// holds may lack the tombstones of keys in there, which would come back to life.
+// LeaveOut implements raft.Snapshot. A partition is sent whole unless the part that the receiver
+// lacks is complete: a compacted part may have lost the tombstones of the receiver's keys (R24).
 func (s *dataSnapshot) LeaveOut(b []byte) {
 	all := parseHeld(b)
 	for _, r := range s.records { // in their order, as Load may touch files: simulations repeat
@@ -106,7 +106,10 @@ func (s *dataSnapshot) LeaveOut(b []byte) {
 		if l == nil || h.epochBase != l.epochBase || h.logStart > l.view.LogStart() || h.end <= l.from || h.end > l.view.HighWatermark() {
 			continue
 		}
-		if l.log.Load() == nil && l.log.View().CleanEnd() <= h.end {
+		if l.log.Load() != nil {
+			continue
+		}
+		if complete, err := l.frozen.CompleteFrom(h.end); err == nil && complete {
 			l.from = h.end
 		}
 	}

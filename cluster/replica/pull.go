@@ -3,8 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"io"
-	"math"
 
 	"chronik/protocol/batch"
 	"chronik/wal/partlog"
@@ -12,13 +10,14 @@ import (
 
 // Chunk is a piece of a partition's log for the shard that it moves to.
 type Chunk struct {
-	// Batches stand back to back, from the offset asked for on without a gap:
-	// what compaction and retention have removed is covered by batches without
-	// records.
+	// Batches are contiguous from the requested offset on: batches without records cover what
+	// compaction and retention have removed.
 	Batches []byte
 	First   int64 // base offset of the first batch that is left
 	End     int64 // of the log
 	Left    int64 // about how many bytes of records follow in the log
+	// Origin tells which chunks may be joined (R24). Releases before feature level 3 leave it empty.
+	Origin partlog.Origin
 }
 
 // errMisaligned says that an offset lies inside a batch.
@@ -35,6 +34,7 @@ func (d *Data) Pull(partition uint64, from int64, maxBytes int) (Chunk, error) {
 		return Chunk{}, fmt.Errorf("partition %d: %w", partition, errNoLog)
 	}
 	c := puller{v: l.View(), next: from}
+	c.out.Origin.Replica = d.opts.ReplicaID
 	if err := c.run(maxBytes); err != nil {
 		return Chunk{}, fmt.Errorf("partition %d at %d: %w", partition, from, err)
 	}
@@ -51,31 +51,25 @@ func (p *puller) run(maxBytes int) error {
 	v := p.v
 	start := max(p.next, v.LogStart())
 	p.out.First, p.out.End, p.out.Left = start, v.HighWatermark(), v.KnownBytes()
-	if start >= p.out.End {
-		if p.next >= 0 {
-			p.cover(p.out.End)
-		}
-		return nil
-	}
 	if p.next < 0 {
 		maxBytes = 1 // one batch tells where the log begins
 	}
-	var r partlog.Read
-	defer r.Release()
-	if err := v.Read(&r, start, maxBytes, true, p.out.End); err != nil {
+	c, err := v.ReadChunk(min(start, p.out.End), p.out.End, maxBytes)
+	if err != nil {
 		return err
 	}
-	if r.Bytes == 0 {
-		return io.ErrUnexpectedEOF
+	p.out.Origin.Revision = c.Origin.Revision
+	if len(c.Batches) > 0 {
+		p.out.First = min(start, batch.Batch(c.Batches).BaseOffset())
 	}
-	p.out.First = min(start, batch.Batch(r.Bufs[0]).BaseOffset())
 	if p.next < 0 {
 		return nil
 	}
-	for _, buf := range r.Bufs {
-		if err := p.add(buf); err != nil {
-			return err
-		}
+	if err := p.add(c.Batches); err != nil {
+		return err
+	}
+	if len(c.Batches) == 0 {
+		p.cover(p.out.End) // retention or compaction has removed the rest
 	}
 	return nil
 }
@@ -104,23 +98,8 @@ func (p *puller) add(buf []byte) error {
 	return nil
 }
 
-// cover adds batches without records up to the offset to, each in the leader
-// epoch that its offsets have in the log's table.
+// cover adds batches without records up to the offset to.
 func (p *puller) cover(to int64) {
-	rows := p.v.Epochs()
-	for p.next < to {
-		end, epoch := min(to, p.next+math.MaxInt32), int32(0)
-		if len(rows) > 0 {
-			epoch = rows[0].Epoch
-		}
-		for _, row := range rows {
-			if row.Start > p.next {
-				end = min(end, row.Start)
-				break
-			}
-			epoch = row.Epoch
-		}
-		p.out.Batches = batch.AppendFiller(p.out.Batches, p.next, end-1, epoch)
-		p.next = end
-	}
+	p.out.Batches = partlog.AppendFillers(p.out.Batches, p.v.Epochs(), p.next, to)
+	p.next = max(p.next, to)
 }

@@ -153,15 +153,14 @@ func TestMendingBringsForgottenTransactionsBackAsAborted(t *testing.T) {
 	require.Empty(t, l.View().AbortedIn(nil, 0, r.all.end))
 	require.Zero(t, r.checkCommitted(700))
 
-	all, err := l.Entire([]Range{{0, 1}})
-	require.NoError(t, err)
-	_, err = l.Mend(t.Context(), all, func(_ context.Context, from, to int64) (raw []byte, next int64, err error) {
+	_, err = l.Rebuild(t.Context(), []Range{{0, 1}}, func(_ context.Context, from, to int64) (Chunk, error) {
+		var raw []byte
 		for _, b := range r.all.batches {
 			if base := batch.Batch(b).BaseOffset(); base >= from && base < to {
 				raw = append(raw, b...)
 			}
 		}
-		return raw, to, nil
+		return Chunk{Batches: raw, Next: to}, nil
 	}, nil)
 	require.NoError(t, err)
 	require.Equal(t, 1, r.checkCommitted(700))

@@ -23,14 +23,14 @@ type Cleaning struct {
 	// DeleteRetentionMs is how long tombstones stay after the first cleaning
 	// that sees them (delete.retention.ms).
 	DeleteRetentionMs int64
-	// KeepTombstones keeps them for longer: somebody copies the log and has
-	// what they delete.
+	// KeepTombstones keeps expired tombstones and markers. Removing one would make a copy of
+	// the log that is in progress start over, see [Splice].
 	KeepTombstones bool
 	// MinLagMs keeps segments with younger records as they are
 	// (min.compaction.lag.ms).
 	MinLagMs int64
-	// MaxLagMs is the age of the oldest record that was never cleaned from
-	// which on the ratio does not count (max.compaction.lag.ms).
+	// MaxLagMs is the age at which a record is cleaned regardless of the ratio, and its
+	// segment is closed for that (max.compaction.lag.ms).
 	MaxLagMs int64
 	// MaxKeys bounds the keys in memory; 0 means DefaultMaxKeys. More keys take
 	// more cleanings.
@@ -43,14 +43,14 @@ type Cleaning struct {
 type Cleaned struct {
 	Segments      int   // replaced
 	Before, After int64 // their bytes, and those of what took their place
+	Obstacle      Obstacle
 }
 
-// Clean compacts the partition (cleanup.policy=compact): of the records with
-// one key it keeps the last one, and that not if it is a tombstone whose time
-// is over. Offsets stay, so gaps arise. Only segments wholly below both the
-// last checkpoint and the last stable offset are touched (R10), and never the
-// last one, so that a reader always finds the end of the log. Records of
-// aborted transactions are removed.
+// Clean compacts the partition (cleanup.policy=compact): it keeps the last record of each key,
+// unless that is an expired tombstone, and removes the records of aborted transactions. Offsets
+// do not change, so gaps arise. Only closed segments wholly below both the last checkpoint and
+// the last stable offset are touched (R10). The last segment always ends in a batch, if
+// necessary an empty one, so that a consumer reaches the end of the log.
 //
 // Segments are replaced one group after the other. A replacement counts from
 // the moment its name is durable, and the files it replaces go after that: a
@@ -114,6 +114,9 @@ type cleanPass struct {
 
 	committing map[int64]struct{} // producers with records since their last marker that are kept
 
+	horizons horizons // of the tombstones and markers that are kept
+	purged   bool     // the current group has lost a tombstone or marker
+
 	filter  batch.Filter
 	unpaced int
 	read    int64
@@ -124,7 +127,7 @@ type cleanPass struct {
 func (p *cleanPass) result(err error) error {
 	damage := isCorruption(err)
 	switch {
-	case errors.Is(err, ErrDropped) || errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, ErrDropped) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrChanged) || errors.Is(err, ErrOffsetOutOfRange):
 		return nil // the partition or the head of its log went meanwhile
 	case damage != nil && p.emptied != p.l.emptied.Load():
 		return nil // all of it went
@@ -135,81 +138,44 @@ func (p *cleanPass) result(err error) error {
 }
 
 func (p *cleanPass) run() error {
-	files, err := p.l.loadedFiles(p.v)
-	if err != nil {
+	if _, err := p.l.loadedFiles(p.v); err != nil {
 		return err
 	}
-	from := p.plan(files)
-	if from < 0 {
-		return nil
+	if p.l.rebuilding.Load() {
+		return p.l.partlyRebuilt()
+	}
+	if err := p.rollIfLate(); err != nil {
+		return err
+	}
+	if p.v = p.l.View(); p.v.dropped {
+		return ErrDropped
+	}
+	from, due := p.plan(p.v.files)
+	expired, err := p.tombstonesExpired(from)
+	if err != nil || !due && !expired {
+		return err
 	}
 	if p.keys, err = p.learn(from); err != nil {
 		return err
 	}
-	p.end = p.keys.end
-	if p.end <= from {
-		return nil // an undecided transaction is in the way
+	if p.end = p.keys.end; p.end <= from && !expired {
+		p.done.Obstacle = Obstacle{from, ErrOpenTransaction}
+		return nil
 	}
+	// The groups are replaced in offset order, and a group that cannot be replaced ends the pass:
+	// no tombstone or marker goes before the records that it cancels (R24).
 	limit := p.s.opts.rolling(p.l.id).Bytes
 	for left := p.segs; len(left) > 0 && left[0].base < p.end; {
 		n := groupOf(left, limit, p.end)
 		if err := p.clean(left[:n]); err != nil {
+			p.l.horizons = horizons{}
 			return err
 		}
 		left = left[n:]
 	}
+	p.horizons.known = true
+	p.l.horizons = p.horizons
 	return nil
-}
-
-// plan finds the segments that may be cleaned and returns the first offset
-// that was never cleaned, or -1 if there is nothing worth it.
-func (p *cleanPass) plan(files *layout) int64 {
-	limit := min(p.v.stable, p.l.ckptEnd.Load())
-	var dirty, total int64
-	from, oldest := int64(-1), int64(-1)
-	for i := 0; i < len(files.segs)-1 && files.segs[i].end <= limit; i++ {
-		seg := files.segs[i]
-		if seg.cleanEnd() < seg.end {
-			if maxTs := p.v.segmentMaxTs(files, i); maxTs == unknownTs || (p.opts.MinLagMs > 0 && maxTs > p.opts.NowMs-p.opts.MinLagMs) {
-				break
-			}
-			dirty += seg.size
-			if from < 0 {
-				from, oldest = seg.cleanEnd(), i64(p.firstTimestamp(&seg))
-			}
-		}
-		total += seg.size
-		p.segs = append(p.segs, seg)
-	}
-	late := oldest >= 0 && p.opts.MaxLagMs > 0 && p.opts.NowMs-oldest > p.opts.MaxLagMs
-	if from < 0 || (!late && float64(dirty) <= p.opts.MinDirtyRatio*float64(total)) {
-		return -1
-	}
-	return from
-}
-
-func i64(ts int64, err error) int64 {
-	if err != nil {
-		return noTimestamp // who reads on will report it
-	}
-	return ts
-}
-
-// firstTimestamp returns the max timestamp of a segment's first batch.
-func (p *cleanPass) firstTimestamp(seg *segment) (int64, error) {
-	if seg.firstTs != unknownTs || seg.size == 0 {
-		return seg.firstTs, nil
-	}
-	e, err := p.s.opts.Files.acquire(p.s, p.l.segmentKey(seg))
-	if err != nil {
-		return 0, err
-	}
-	defer p.s.opts.Files.release(e)
-	h := batch.Batch(make([]byte, batch.HeaderSize))
-	if err := readFull(e.f, e.path, h, 0); err != nil {
-		return 0, err
-	}
-	return h.MaxTimestamp(), nil
 }
 
 // groupOf returns how many segments from the front on become one.

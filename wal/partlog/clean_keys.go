@@ -3,6 +3,7 @@ package partlog
 import (
 	"crypto/sha256"
 	"errors"
+	"sort"
 
 	"chronik/protocol/batch"
 )
@@ -26,6 +27,7 @@ type keyMap struct {
 
 	pending map[int64]*transaction // transactions without a marker so far
 	waiting int                    // keys in them
+	aborts  int                    // spans in aborted
 }
 
 // span is [from, to).
@@ -45,9 +47,9 @@ type keyOffset struct {
 // errEnough ends a walk that has seen as many keys as memory allows.
 var errEnough = errors.New("partlog: enough keys")
 
-// learn reads the records from offset from on. Records of a transaction count
-// only if it was committed. It stops at the first batch of a transaction that
-// the segments do not decide, and when there are too many keys.
+// learn reads the records from offset from on, until it holds too many keys. Records of a
+// transaction count only if it was committed. The marker may lie far behind the last key, so a
+// transaction of any size is cleaned in several passes.
 func (p *cleanPass) learn(from int64) (keyMap, error) {
 	m := keyMap{latest: make(map[keyHash]int64), aborted: make(map[int64][]span), pending: make(map[int64]*transaction), end: from}
 	for i := range p.segs {
@@ -60,7 +62,7 @@ func (p *cleanPass) learn(from int64) (keyMap, error) {
 				return errors.Join(&CorruptionError{Path: p.s.path(p.l.segmentKey(seg)), Offset: b.BaseOffset(), Err: errBadRecords}, err)
 			}
 			m.end = b.NextOffset()
-			if len(m.latest)+m.waiting >= p.opts.MaxKeys {
+			if len(m.latest)+m.waiting+m.aborts >= p.opts.MaxKeys {
 				return errEnough
 			}
 			return nil
@@ -73,18 +75,46 @@ func (p *cleanPass) learn(from int64) (keyMap, error) {
 		}
 		m.end = seg.end
 	}
-	for _, t := range m.pending {
+	if err := p.findMarkers(&m); err != nil {
+		return m, err
+	}
+	for _, t := range m.pending { // only in a log that a move has not finished copying
 		m.end = min(m.end, t.from)
 	}
 	return m, nil
 }
 
+// findMarkers reads on from m.end until all pending transactions are decided or the log ends.
+func (p *cleanPass) findMarkers(m *keyMap) error {
+	var read Read
+	defer read.Release()
+	for at := max(m.end, p.v.logStart); len(m.pending) > 0 && at < p.v.end; at = read.Next {
+		if err := p.v.Read(&read, at, windowBytes, true, p.v.end); err != nil || read.Bytes == 0 {
+			return err
+		}
+		for b := range read.batches {
+			if b.IsControl() {
+				m.addMarker(b)
+			}
+		}
+		p.read += int64(read.Bytes)
+		if err := p.rest(read.Bytes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *keyMap) addMarker(b batch.Batch) {
+	if marker, err := batch.ParseMarker(b); err == nil {
+		m.decide(marker.ProducerID, marker.Commit, b.BaseOffset())
+	}
+}
+
 func (m *keyMap) add(b batch.Batch) error {
 	switch {
 	case b.IsControl():
-		if marker, err := batch.ParseMarker(b); err == nil {
-			m.decide(marker.ProducerID, marker.Commit, b.BaseOffset())
-		}
+		m.addMarker(b)
 		return nil
 	case !b.IsTransactional():
 		return eachKey(b, func(key keyHash, offset int64) { m.latest[key] = offset })
@@ -110,6 +140,7 @@ func (m *keyMap) decide(producer int64, commit bool, marker int64) {
 	m.waiting -= len(t.keys)
 	if !commit {
 		m.aborted[producer] = append(m.aborted[producer], span{t.from, marker})
+		m.aborts++
 		return
 	}
 	for _, k := range t.keys {
@@ -121,12 +152,9 @@ func (m *keyMap) decide(producer int64, commit bool, marker int64) {
 
 // isAborted tells if a transactional batch belongs to an aborted transaction.
 func (m *keyMap) isAborted(b batch.Batch) bool {
-	for _, s := range m.aborted[b.ProducerID()] {
-		if s.from <= b.BaseOffset() && b.BaseOffset() < s.to {
-			return true
-		}
-	}
-	return false
+	spans := m.aborted[b.ProducerID()]
+	i := sort.Search(len(spans), func(i int) bool { return b.BaseOffset() < spans[i].to })
+	return i < len(spans) && spans[i].from <= b.BaseOffset()
 }
 
 func eachKey(b batch.Batch, fn func(key keyHash, offset int64)) error {

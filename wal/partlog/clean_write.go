@@ -17,17 +17,30 @@ const cleaningSuffix = ".cleaning"
 // overflow, and clients compute the times of records from it, some of them in ns.
 const forEverMs = 100 * 365 * 24 * 3600 * 1000
 
-// clean replaces a group of segments by one with what is kept of them.
+// clean replaces a group of segments by one with what is kept of them. It returns [ErrChanged] if
+// retention has removed some of them meanwhile.
 func (p *cleanPass) clean(group []segment) error {
 	p.l.generation++
-	first, last := &group[0], &group[len(group)-1]
-	w, err := newCleanWriter(p, first.base, cleaningSuffix)
+	p.purged = false
+	w, err := newCleanWriter(p, group[0].base, cleaningSuffix)
 	if err != nil {
 		return err
 	}
-	changed := p.copies || len(group) > 1 || min(last.end, p.end) != last.cleanEnd()
+	changed, err := p.rewrite(group, w)
+	if err == nil && changed {
+		if err = p.replace(group, w); err == nil {
+			return nil
+		}
+	}
+	return errors.Join(err, w.remove())
+}
+
+// rewrite writes what is kept of a group, and reports whether that differs from it.
+func (p *cleanPass) rewrite(group []segment, w *cleanWriter) (changed bool, err error) {
+	last := &group[len(group)-1]
+	changed = p.copies || len(group) > 1 || min(last.end, p.end) != last.cleanEnd()
 	for i := range group {
-		err = p.each(&group[i], 0, func(b batch.Batch) error {
+		err := p.each(&group[i], 0, func(b batch.Batch) error {
 			if p.copies {
 				return w.add(b)
 			}
@@ -36,21 +49,19 @@ func (p *cleanPass) clean(group []segment) error {
 				return errors.Join(&CorruptionError{Path: p.s.path(p.l.segmentKey(&group[i])), Offset: b.BaseOffset(), Err: errBadRecords}, err)
 			}
 			changed = changed || len(kept) != len(b) || &kept[0] != &b[0]
+			if len(kept) == 0 || kept.NumRecords() < b.NumRecords() {
+				p.l.noteGap(b.NextOffset())
+			}
 			return w.add(kept)
 		})
 		if err != nil {
-			break
+			return false, err
 		}
 	}
-	if err == nil && changed {
-		if err = p.replace(group, w); err == nil {
-			return nil
-		}
+	if segs := p.v.files.segs; last.end == segs[len(segs)-1].end && w.x.end < last.end {
+		err = w.add(AppendFillers(nil, p.v.epochs, last.end-1, last.end))
 	}
-	if errors.Is(err, ErrChanged) { // retention was faster
-		err = nil
-	}
-	return errors.Join(err, w.remove())
+	return changed, err
 }
 
 // keep returns what is kept of a batch: nothing, the batch itself, or a smaller
@@ -72,18 +83,21 @@ func (p *cleanPass) reduce(b batch.Batch) (batch.Batch, error) {
 	mark := int64(batch.NoHorizon)
 	if !marked {
 		mark = p.opts.NowMs + min(p.opts.DeleteRetentionMs, forEverMs)
+		horizon = mark
 	}
 	switch {
 	case b.BaseOffset() >= p.end:
 		return b, nil
 	case b.IsControl():
-		// Who replays a log, as coordinators do, takes records for undecided without it.
+		// Without its marker, a reader would take the transaction's records for undecided.
 		if _, needed := p.committing[b.ProducerID()]; needed {
 			return b, nil
 		}
 		if over {
+			p.purged = true
 			return nil, nil
 		}
+		p.horizons.add(horizon)
 		return p.filter.Retain(b, mark, func(*batch.Record) bool { return true })
 	case b.IsTransactional() && p.keys.isAborted(b):
 		return nil, nil
@@ -98,12 +112,16 @@ func (p *cleanPass) reduce(b batch.Batch) (batch.Batch, error) {
 		}
 		if r.Value == nil {
 			if over {
+				p.purged = true
 				return false
 			}
 			tombstones = true
 		}
 		return true
 	})
+	if tombstones {
+		p.horizons.add(horizon)
+	}
 	if err != nil || !tombstones || marked {
 		return kept, err
 	}
@@ -173,7 +191,7 @@ func (p *cleanPass) replace(group []segment, w *cleanWriter) error {
 	if err != nil {
 		return err
 	}
-	doomed, err := p.s.install(p.l, []*cleanWriter{w}, []segment{seg}, func(v *View) (*layout, []segment, bool) { return p.replaceSegments(v, group, seg) })
+	doomed, err := p.s.install(p.l, []*cleanWriter{w}, []segment{seg}, p.purged, func(v *View) (*layout, []segment, bool) { return p.replaceSegments(v, group, seg) })
 	if err != nil {
 		return err
 	}
@@ -217,8 +235,9 @@ func (w *cleanWriter) finish(end, clean int64) (segment, error) {
 // and publishes the layout that plan makes with them. That is one step for all who write
 // files, so that no name ever tells of what is not so. It returns the files that are not
 // needed any more once the names are durable, or [ErrChanged] if plan finds no place.
-func (s *Store) install(l *Log, files []*cleanWriter, segs []segment, plan func(v *View) (*layout, []segment, bool)) ([]fileKey, error) {
-	doomed, err := s.rename(l, files, segs, plan)
+// revises gives the log a new revision, see [Origin].
+func (s *Store) install(l *Log, files []*cleanWriter, segs []segment, revises bool, plan func(v *View) (*layout, []segment, bool)) ([]fileKey, error) {
+	doomed, err := s.rename(l, files, segs, revises, plan)
 	if err != nil {
 		return nil, err
 	}
@@ -233,7 +252,7 @@ func (s *Store) install(l *Log, files []*cleanWriter, segs []segment, plan func(
 	return doomed, nil
 }
 
-func (s *Store) rename(l *Log, files []*cleanWriter, segs []segment, plan func(v *View) (*layout, []segment, bool)) (doomed []fileKey, err error) {
+func (s *Store) rename(l *Log, files []*cleanWriter, segs []segment, revises bool, plan func(v *View) (*layout, []segment, bool)) (doomed []fileKey, err error) {
 	s.wmu.Lock()
 	defer s.wmu.Unlock()
 	v := l.view.Load()
@@ -252,7 +271,13 @@ func (s *Store) rename(l *Log, files []*cleanWriter, segs []segment, plan func(v
 			return nil, errors.Join(err, s.clearRefused())
 		}
 	}
-	if !l.publishFiles(next, v.fileEnd) {
+	published := l.update(func(v *View) bool {
+		if v.files = next; revises {
+			v.revision++
+		}
+		return true
+	})
+	if !published {
 		return nil, ErrDropped
 	}
 	refer(next.spill)

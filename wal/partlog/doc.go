@@ -69,8 +69,8 @@
 // The cleaner ([Log.Clean]) rewrites segments below the checkpoint. The new file
 // is durable before it gets its name, which says what it replaces; the old
 // files go after the name is durable. Open takes the newest file for every
-// offset and deletes the others. [Log.Mend] puts what it has from another
-// replica into the place of damaged files in the same way.
+// offset and deletes the others. [Log.Mend] and [Log.Rebuild] install another
+// replica's data in the same way. copy.go says when parts of two replicas' logs may be joined.
 //
 // # Damage
 //

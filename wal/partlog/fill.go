@@ -109,10 +109,11 @@ func (l *Log) empty(start int64) {
 	l.ckptEnd.Store(start)
 	l.captured.Store(start)
 	l.damage.Store(nil)
+	l.rebuilding.Store(false)
 	l.emptied.Add(1)
 	for {
 		v := l.view.Load()
-		next := &View{log: l, files: &layout{loaded: true}, logStart: start, end: start, stable: start, fileEnd: start}
+		next := &View{log: l, files: &layout{loaded: true}, logStart: start, end: start, stable: start, fileEnd: start, revision: v.revision + 1}
 		if l.view.CompareAndSwap(v, next) {
 			l.store.forget(v.tail)
 			if v.files != nil {

@@ -128,6 +128,11 @@ func (l *Log) loadSegments(target int64, anyway bool) ([]segment, int64, error) 
 	if err != nil {
 		return nil, 0, err
 	}
+	if i := slices.Index(names, rebuildingName); i >= 0 {
+		names = slices.Delete(names, i, i+1)
+		l.rebuilding.Store(true)
+		l.report(l.partlyRebuilt())
+	}
 	segs, unknown, end := l.sortNames(names, target)
 	for _, name := range unknown {
 		s.syncDirs[dir] = struct{}{}

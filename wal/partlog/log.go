@@ -36,6 +36,14 @@ type Log struct {
 	sealed  atomic.Bool
 	recalls recalls
 
+	// Every offset at or above both of these has its record, see Frozen.CompleteFrom. Offsets
+	// below gapsBelow may lack theirs; those below uncheckedBelow have not been read since open.
+	gapsBelow, uncheckedBelow atomic.Int64
+	copied                    atomic.Bool // see TakeCopied
+	rebuilding                atomic.Bool // see rebuildingName
+
+	horizons horizons // guarded by the store's cleanMu
+
 	// generation is that of the newest segment that the cleaner made. Written
 	// when the directory is first looked at, then used by the cleaner only.
 	generation int64
@@ -115,8 +123,11 @@ func (l *Log) append(b []byte, base int64, epoch int32, lastStable int64, aborte
 	if s.opts.Budget.over() {
 		_ = s.evict()
 	}
-	e := l.hold(b, base, epoch)
-	l.publishAppend(e, base+int64(batch.Batch(b).LastOffsetDelta())+1, epoch, lastStable, aborted)
+	end := base + int64(batch.Batch(b).LastOffsetDelta()) + 1
+	if lacksRecords(b) {
+		l.noteGap(end)
+	}
+	l.publishAppend(l.hold(b, base, epoch), end, epoch, lastStable, aborted)
 	l.markDirty()
 	return nil
 }

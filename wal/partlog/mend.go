@@ -28,75 +28,73 @@ var (
 	ErrUnfit = errors.New("partlog: batches do not fit")
 )
 
-// Source returns record batches of the partition from elsewhere: whole ones, in
-// order, from the one that holds from on, none that reaches to. next is the
-// offset up to which the answer is complete, to if there is nothing more.
-type Source func(ctx context.Context, from, to int64) (batches []byte, next int64, err error)
+// Source returns a chunk of the partition from another replica: whole batches in order, from the
+// one that holds from on, none that reaches to.
+type Source func(ctx context.Context, from, to int64) (Chunk, error)
 
-// Mend replaces what [Log.Verify] found bad by batches from another replica,
-// which has the same ones since they are committed, unless it has compacted
-// them. Each batch is checked like one that is read. New segments are durable
-// before they get their names, and the names say what they take the place of: a
-// crash leaves the old ones or the new ones. It pauses after what it wrote as
-// pace says. It returns the bytes written. The partition stays damaged until
-// [Log.Heal].
+// Mend replaces what [Log.Verify] found bad with batches from another replica, and keeps the rest
+// of the log. Each batch is checked like one that is read. New segments are durable before they
+// get their names, and the names say what they replace: a crash leaves the old ones or the new
+// ones. It pauses after writing as pace says. It returns the bytes written. The partition stays
+// damaged until [Log.Heal].
 //
-// The errors are those above, [ErrDropped], [ErrClosed], those of source and of
-// the file system. Any goroutine; of two at a time one gets ErrChanged.
+// It returns [ErrCompacted] if the replacement or the log behind it lacks records; the log then
+// needs [Log.Rebuild]. The other errors are those above, [ErrDropped], [ErrClosed], those of source
+// and of the file system. Any goroutine; of two concurrent calls one gets ErrChanged.
 func (l *Log) Mend(ctx context.Context, bad []Range, source Source, pace func(ctx context.Context, bytes int) error) (int64, error) {
-	s := l.store
-	if !l.mending.CompareAndSwap(false, true) {
-		return 0, fmt.Errorf("partition %d: %w: it is being mended", l.id, ErrChanged)
-	}
-	defer l.mending.Store(false)
-	written := int64(0)
-	for _, r := range bad {
-		switch {
-		case s.failure() != nil:
-			return written, s.failure()
-		case r.To > l.ckptEnd.Load(), r.From < l.View().logStart && l.ckptStart.Load() < l.View().logStart:
-			return written, fmt.Errorf("partition %d: [%d, %d): %w", l.id, r.From, r.To, ErrNotCheckpointed)
+	return l.repair(ctx, source, pace, func(r *repairing) error {
+		if l.rebuilding.Load() {
+			return ErrCompacted
 		}
-		m := mending{
-			pass:   cleanPass{ctx: ctx, s: s, l: l, v: l.View(), opts: Cleaning{Pace: pace}},
-			source: source, r: r, limit: s.opts.rolling(l.id).Bytes,
+		for _, part := range slices.Backward(bad) { // the log behind each part must be readable
+			r.splice = Continuation()
+			if err := r.replace(part); err != nil {
+				return err
+			}
 		}
-		n, err := m.run()
-		written += n
-		if err != nil {
-			return written, fmt.Errorf("partition %d: [%d, %d): %w", l.id, r.From, r.To, err)
-		}
-	}
-	return written, nil
+		return nil
+	})
 }
 
-// Entire returns what to mend instead of bad, which is not empty, if the partition is
-// compacted: all that files hold below the last checkpoint. Replicas compact on their own:
-// the damaged records may be deleted by a tombstone that is in another segment there, and
-// gone here. So all of it must come from one and the same replica, in one call of Mend.
-// The errors are those of Verify. Any goroutine.
-func (l *Log) Entire(bad []Range) ([]Range, error) {
-	files, err := l.filesAnyway()
+// repairing is one call of Mend or Rebuild.
+type repairing struct {
+	pass      cleanPass
+	source    Source
+	splice    Splice
+	rebuildTo int64 // end of what a rebuild replaces; 0 in Mend
+	wrote     int64
+}
+
+// repair runs one repair at a time and returns the bytes that it wrote.
+func (l *Log) repair(ctx context.Context, source Source, pace func(context.Context, int) error, run func(*repairing) error) (int64, error) {
+	if !l.mending.CompareAndSwap(false, true) {
+		return 0, fmt.Errorf("partition %d: %w: it is being repaired", l.id, ErrChanged)
+	}
+	defer l.mending.Store(false)
+	r := &repairing{pass: cleanPass{ctx: ctx, s: l.store, l: l, emptied: l.emptied.Load(), opts: Cleaning{Pace: pace}}, source: source}
+	if err := run(r); err != nil {
+		return r.wrote, fmt.Errorf("partition %d: %w", l.id, err)
+	}
+	return r.wrote, nil
+}
+
+// replace replaces one run of offsets.
+func (r *repairing) replace(part Range) error {
+	s, l := r.pass.s, r.pass.l
+	r.pass.v = l.View()
+	err := s.failure()
+	switch {
+	case err != nil:
+	case part.To > l.ckptEnd.Load(), part.From < r.pass.v.logStart && l.ckptStart.Load() < r.pass.v.logStart:
+		err = ErrNotCheckpointed
+	default:
+		m := mending{repairing: r, r: part, limit: s.opts.rolling(l.id).Bytes}
+		err = m.run()
+	}
 	if err != nil {
-		return nil, err
+		return fmt.Errorf("[%d, %d): %w", part.From, part.To, err)
 	}
-	all := Range{From: bad[0].From, To: bad[len(bad)-1].To}
-	include := func(base, end int64) {
-		if end <= l.ckptEnd.Load() {
-			all.From, all.To = min(all.From, base), max(all.To, end)
-		}
-	}
-	for i := range files.segs {
-		include(files.segs[i].base, files.segs[i].end)
-	}
-	for i := range files.spill {
-		include(files.spill[i].base, files.spill[i].end)
-	}
-	if len(files.spill) > 0 && all.From < files.spill[0].base && files.spill[0].base < all.To {
-		// An extent is replaced as a whole, whatever a segment may hold.
-		return []Range{{all.From, files.spill[0].base}, {files.spill[0].base, all.To}}, nil
-	}
-	return []Range{all}, nil
+	return nil
 }
 
 // Heal declares the partition sound: [Log.Verify] has found nothing. damage is
@@ -108,19 +106,20 @@ func (l *Log) Heal(damage *CorruptionError) bool {
 
 // mending is the replacement of one run of offsets.
 type mending struct {
-	pass   cleanPass
-	source Source
-	r      Range
-	limit  int64 // bytes of a segment
-	was    []segment
-	ends   []int64        // of the segments and extents that are replaced
-	done   []*cleanWriter // whole, but not yet all that an old segment needs
-	w      *cleanWriter
-	wrote  int64
+	*repairing
+	r     Range
+	limit int64 // bytes of a segment
+	was   []segment
+	ends  []int64        // of the segments and extents that a rebuild replaces one after the other
+	done  []*cleanWriter // whole, but not installed yet
+	w     *cleanWriter
 }
 
-func (m *mending) run() (int64, error) {
+func (m *mending) run() error {
 	err := m.freeze()
+	if err == nil {
+		err = m.checkRest()
+	}
 	if err == nil {
 		err = m.fill()
 	}
@@ -129,7 +128,22 @@ func (m *mending) run() (int64, error) {
 			err = errors.Join(err, w.remove())
 		}
 	}
-	return m.wrote, err
+	return err
+}
+
+// checkRest verifies that the local log behind the replaced offsets may follow another replica's
+// data (R24).
+func (m *mending) checkRest() error {
+	rest := m.pass.l.Freeze()
+	rest.view.repairing = true
+	complete, err := rest.CompleteFrom(max(m.r.To, m.rebuildTo))
+	switch {
+	case err != nil || complete:
+		return err
+	case m.rebuildTo > 0:
+		return ErrNotCheckpointed // the next checkpoint brings the rest into the rebuild
+	}
+	return ErrCompacted
 }
 
 // freeze notes the segments that are replaced and has the last one not appended
@@ -170,10 +184,11 @@ func (m *mending) fill() error {
 	}
 	low := m.r.From
 	for pos := max(m.r.From, m.pass.v.logStart); pos < m.r.To; {
-		batches, next, err := m.source(m.pass.ctx, pos, m.r.To)
+		c, err := m.source(m.pass.ctx, pos, m.r.To)
 		if err != nil {
 			return err
 		}
+		batches, next := c.Batches, c.Next
 		if next <= pos || next > m.r.To {
 			return fmt.Errorf("%w: the answer for [%d, %d) ends at %d", ErrUnfit, pos, m.r.To, next)
 		}
@@ -194,10 +209,28 @@ func (m *mending) fill() error {
 			}
 			low, batches = max(low, b.NextOffset()), rest
 		}
+		if err := m.admit(pos, low, c); err != nil {
+			return err
+		}
 		pos = next
 	}
 	m.end(m.r.To)
 	return m.install()
+}
+
+// admit checks that a chunk, whose batches end at low, may follow what is before it. Nothing of it is
+// served yet: Mend installs at the end, and a log is offline until its rebuild is complete.
+func (m *mending) admit(from, low int64, c Chunk) error {
+	if low > c.Next {
+		return fmt.Errorf("%w: a chunk that ends at %d has offsets up to %d", ErrUnfit, c.Next, low)
+	}
+	if err := m.splice.Admit(from, c); err != nil {
+		return err
+	}
+	if !isComplete(c.Batches, from, c.Next) {
+		m.pass.l.noteGap(c.Next)
+	}
+	return nil
 }
 
 // add writes a batch that must not begin below low. One without records that
@@ -219,8 +252,8 @@ func (m *mending) add(b batch.Batch, low int64) error {
 	return m.w.add(b)
 }
 
-// roll begins a segment before b if the last one has got large. Where an old one ends,
-// too, and soon if it does, what was written until then takes the place of the old ones.
+// roll begins a segment before b if the last one is full. A rebuild also ends one where an old
+// segment ends and installs what it has, so that it needs little additional disk space.
 func (m *mending) roll(b batch.Batch, low int64) error {
 	x := &m.w.x
 	if x.size == 0 {
@@ -229,7 +262,7 @@ func (m *mending) roll(b batch.Batch, low int64) error {
 	full := x.size+int64(len(b)) > m.limit || b.LastOffset()-x.base > math.MaxInt32
 	end := int64(-1)
 	for _, e := range m.ends {
-		if low <= e && e <= b.BaseOffset() {
+		if m.rebuildTo > 0 && low <= e && e <= b.BaseOffset() {
 			end = max(end, e)
 		}
 	}
@@ -271,6 +304,17 @@ func (m *mending) install() error {
 	if s.closed.Load() {
 		return ErrClosed
 	}
+	if m.pass.emptied != l.emptied.Load() {
+		return ErrChanged
+	}
+	if err := m.checkRest(); err != nil { // the cleaner may have run since
+		return err
+	}
+	if m.rebuildTo > 0 && !l.rebuilding.Load() {
+		if err := l.setRebuilding(true); err != nil {
+			return err
+		}
+	}
 	l.generation++
 	segs := make([]segment, len(m.done))
 	for i, w := range m.done {
@@ -279,7 +323,7 @@ func (m *mending) install() error {
 			return err
 		}
 	}
-	doomed, err := s.install(l, m.done, segs, func(v *View) (*layout, []segment, bool) { return m.insert(v, segs) })
+	doomed, err := s.install(l, m.done, segs, true, func(v *View) (*layout, []segment, bool) { return m.insert(v, segs) })
 	if err != nil {
 		return err
 	}

@@ -17,25 +17,17 @@ import (
 
 // sourceOf is a healthy replica: it answers some batches at a time.
 func sourceOf(m *modelLog) Source {
-	return func(_ context.Context, from, to int64) ([]byte, int64, error) {
-		b := m.read(from, 700, true, to)
-		if len(b) == 0 {
-			return nil, to, nil
+	return func(_ context.Context, from, to int64) (Chunk, error) {
+		c := Chunk{Batches: m.read(from, 700, true, to), Next: to}
+		for b := range (&Read{Bufs: [][]byte{c.Batches}}).batches {
+			c.Next = b.NextOffset()
 		}
-		next := from
-		for rest := b; len(rest) > 0; {
-			x, r, err := batch.Next(rest)
-			if err != nil {
-				return nil, 0, err
-			}
-			next, rest = x.NextOffset(), r
-		}
-		return b, next, nil
+		return c, nil
 	}
 }
 
 // repair verifies and mends until nothing is found.
-func repair(t *testing.T, l *Log, compacted bool, source Source) (mended int64) {
+func repair(t *testing.T, l *Log, source Source) (mended int64) {
 	t.Helper()
 	for range 4 {
 		known := l.Damage()
@@ -52,12 +44,10 @@ func repair(t *testing.T, l *Log, compacted bool, source Source) (mended int64) 
 		if l.Damage() == nil {
 			t.Fatal("damage was not reported")
 		}
-		if compacted {
-			if found.Bad, err = l.Entire(found.Bad); err != nil {
-				t.Fatal(err)
-			}
-		}
 		n, err := l.Mend(t.Context(), found.Bad, source, nil)
+		if errors.Is(err, ErrCompacted) {
+			n, err = l.Rebuild(t.Context(), found.Bad, source, nil)
+		}
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -144,7 +134,7 @@ func TestMendedPartitionIsWhole(t *testing.T) {
 					continue
 				}
 				found = true
-				repair(t, x.s.Log(id), false, sourceOf(x.live[id]))
+				repair(t, x.s.Log(id), sourceOf(x.live[id]))
 				mended++
 			}
 			if isLog := strings.HasSuffix(path, logSuffix) || strings.HasSuffix(path, spillSuffix); found != isLog && (isLog || found) && j != 3 {
@@ -218,7 +208,7 @@ func TestR10CrashWhileMending(t *testing.T) {
 					if _, ok := readsOnlyTruth(x.s.Log(id), x.live[id]); !ok {
 						t.Fatalf("crash at %d: partition %d differs", k, id)
 					}
-					repair(t, x.s.Log(id), false, sourceOf(x.live[id]))
+					repair(t, x.s.Log(id), sourceOf(x.live[id]))
 				}
 				x.check(1000)
 				x.s.Close()
@@ -247,13 +237,13 @@ func TestMendRefusesWhatDoesNotFit(t *testing.T) {
 	}
 	good := sourceOf(x.live[1])
 	change := func(f func(b batch.Batch)) Source {
-		return func(ctx context.Context, from, to int64) ([]byte, int64, error) {
-			b, next, err := good(ctx, from, to)
-			if len(b) > 0 {
-				b = bytes.Clone(b)
-				f(b)
+		return func(ctx context.Context, from, to int64) (Chunk, error) {
+			c, err := good(ctx, from, to)
+			if len(c.Batches) > 0 {
+				c.Batches = bytes.Clone(c.Batches)
+				f(c.Batches)
 			}
-			return b, next, err
+			return c, err
 		}
 	}
 	for name, source := range map[string]Source{
@@ -261,8 +251,10 @@ func TestMendRefusesWhatDoesNotFit(t *testing.T) {
 		"epoch":   change(func(b batch.Batch) { b.SetLeaderEpoch(77) }),
 		"offset":  change(func(b batch.Batch) { b.SetBaseOffset(b.BaseOffset() + 1) }),
 		"beyond":  change(func(b batch.Batch) { b.SetBaseOffset(math.MaxInt32) }),
-		"no step": func(_ context.Context, from, _ int64) ([]byte, int64, error) { return nil, from, nil },
-		"garbage": func(_ context.Context, _, to int64) ([]byte, int64, error) { return []byte("garbage"), to, nil },
+		"no step": func(_ context.Context, from, _ int64) (Chunk, error) { return Chunk{Next: from}, nil },
+		"garbage": func(_ context.Context, _, to int64) (Chunk, error) {
+			return Chunk{Batches: []byte("garbage"), Next: to}, nil
+		},
 	} {
 		if _, err := l.Mend(t.Context(), found.Bad, source, nil); !errors.Is(err, ErrUnfit) {
 			t.Fatalf("%s: %v", name, err)
@@ -281,7 +273,7 @@ func TestMendRefusesWhatDoesNotFit(t *testing.T) {
 	if _, err := l.Mend(t.Context(), []Range{{From: end, To: end + 1}}, good, nil); !errors.Is(err, ErrNotCheckpointed) {
 		t.Fatal(err)
 	}
-	repair(t, l, false, good)
+	repair(t, l, good)
 	x.check(1000)
 }
 
@@ -345,33 +337,9 @@ func TestMendBesideEverything(t *testing.T) {
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}
-		repair(t, l, false, sourceOf(x.live[1])) // a reader may have met an old file late
+		repair(t, l, sourceOf(x.live[1])) // a reader may have met an old file late
 		x.check(1000)
 		x.s.Close()
-	}
-}
-
-// peerOf answers from another replica's log, as a broker does.
-func peerOf(l *Log) Source {
-	return func(_ context.Context, from, to int64) ([]byte, int64, error) {
-		var r Read
-		defer r.Release()
-		if err := l.View().Read(&r, from, 2000, true, to); err != nil {
-			return nil, 0, err
-		}
-		if r.Bytes == 0 {
-			return nil, to, nil
-		}
-		b := bytes.Join(r.Bufs, nil)
-		next := from
-		for rest := b; len(rest) > 0; {
-			x, r, err := batch.Next(rest)
-			if err != nil {
-				return nil, 0, err
-			}
-			next, rest = x.NextOffset(), r
-		}
-		return b, next, nil
 	}
 }
 
@@ -439,7 +407,7 @@ func TestMendBetweenCompactedAndWhole(t *testing.T) {
 			}
 			hurt(victim)
 			r := open(victim)
-			repair(t, r.s.Log(1), true, peerOf(peer))
+			repair(t, r.s.Log(1), chunksOf(peer, "peer"))
 			r.check()
 			for range 2 {
 				r.fillKeys(14, 5)
@@ -477,11 +445,11 @@ func TestMendingThatEndsEarlyLosesNothing(t *testing.T) {
 	mustFlush(t, s)
 
 	size = 2200 // three
-	peer := func(_ context.Context, from, to int64) ([]byte, int64, error) {
+	peer := func(_ context.Context, from, _ int64) (Chunk, error) {
 		if from == 4 {
-			return nil, 0, errors.New("the other replica is gone")
+			return Chunk{}, errors.New("the other replica is gone")
 		}
-		return m.batches[from], from + 1, nil
+		return Chunk{Batches: m.batches[from], Next: from + 1}, nil
 	}
 	if _, err := l.Mend(context.Background(), []Range{{0, 12}}, peer, nil); err == nil {
 		t.Fatal("the partition was mended")
@@ -511,7 +479,7 @@ func TestMendedFromAnyStart(t *testing.T) {
 				t.Fatal(err)
 			}
 			y := x.reopen(t, c)
-			repair(t, y.s.Log(1), false, sourceOf(y.live[1]))
+			repair(t, y.s.Log(1), sourceOf(y.live[1]))
 			y.check(1000)
 			y.s.Close()
 			y = y.reopen(t, c)

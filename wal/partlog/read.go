@@ -41,6 +41,19 @@ func (r *Read) Release() {
 	r.Bufs, r.held, r.Bytes, r.Cut = r.Bufs[:0], r.held[:0], 0, false
 }
 
+// batches iterates over the batches that were read.
+func (r *Read) batches(yield func(batch.Batch) bool) {
+	for _, buf := range r.Bufs {
+		for len(buf) > 0 {
+			b := batch.Batch(buf[:batch.Batch(buf).Size()])
+			if !yield(b) {
+				return
+			}
+			buf = buf[len(b):]
+		}
+	}
+}
+
 // readRange says what one read may return.
 type readRange struct {
 	offset    int64 // the first batch returned holds it
@@ -150,6 +163,8 @@ func (v *View) successor() (*View, error) {
 		return nil, ErrDropped
 	case now.files == v.files:
 		return nil, &CorruptionError{Path: v.log.store.partitionDir(v.log.id), Err: fs.ErrNotExist}
+	case v.frozen:
+		return nil, ErrChanged
 	}
 	return now, nil
 }
@@ -190,6 +205,9 @@ func (v *View) readFiles(dst *Read, r *readRange) (int64, error) {
 	f, err := v.log.loadedFiles(v)
 	if err != nil {
 		return 0, err
+	}
+	if v.log.rebuilding.Load() && !v.repairing {
+		return 0, v.log.partlyRebuilt()
 	}
 	if len(f.spill) > 0 && r.offset >= f.spill[0].base {
 		return v.readSpill(dst, r, f.spill)

@@ -54,8 +54,8 @@ func inTwos(t *testing.T, opts Options, batches int, then int64) (*Store, *Log, 
 }
 
 // help answers as a replica that has these records.
-func (m *modelLog) help(_ context.Context, from, to int64) ([]byte, int64, error) {
-	return m.read(from, 1<<20, true, to), to, nil
+func (m *modelLog) help(_ context.Context, from, to int64) (Chunk, error) {
+	return Chunk{Batches: m.read(from, 1<<20, true, to), Next: to}, nil
 }
 
 // Goal: records that a snapshot from another replica has replaced do not come back with a restart,
@@ -131,9 +131,9 @@ func TestMendingBesideCleaningAndPowerLoss(t *testing.T) {
 	disk := vfs.NewMem(1)
 	opts := testOptions(disk)
 	_, l, m := inTwos(t, opts, 12, 4000)
-	peer := func(ctx context.Context, from, to int64) ([]byte, int64, error) {
+	peer := func(ctx context.Context, from, to int64) (Chunk, error) {
 		_, err := l.Clean(ctx, Cleaning{NowMs: 2000})
-		return m.read(from, 1<<20, true, to), to, err
+		return Chunk{Batches: m.read(from, 1<<20, true, to), Next: to}, err
 	}
 	second := l.View().files.segs[1]
 	_, _ = l.Mend(context.Background(), []Range{{second.base, second.end}}, peer, nil) // ErrChanged

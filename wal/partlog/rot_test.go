@@ -93,7 +93,7 @@ func damageAtRandom(t *testing.T, seed uint64) (hit int) {
 			look(false)
 		}
 		for _, id := range r.ids() {
-			repair(t, r.s.Log(id), false, sourceOf(r.live[id]))
+			repair(t, r.s.Log(id), sourceOf(r.live[id]))
 		}
 		r.check(1000)
 		if rng.IntN(2) == 0 {

@@ -28,7 +28,7 @@ func damageOf(err error, path string) *CorruptionError {
 		return nil
 	}
 	for _, other := range [...]error{
-		ErrClosed, ErrDropped, ErrSync, ErrOffsetOutOfRange, context.Canceled, context.DeadlineExceeded, fs.ErrClosed, vfs.ErrCrashed,
+		ErrClosed, ErrDropped, ErrSync, ErrOffsetOutOfRange, ErrChanged, context.Canceled, context.DeadlineExceeded, fs.ErrClosed, vfs.ErrCrashed,
 		syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EINTR, syscall.EAGAIN, syscall.ENOSPC,
 	} {
 		if errors.Is(err, other) {

@@ -126,7 +126,7 @@ func TestBitInSpilledBatchCostsOneBatch(t *testing.T) {
 			s = mustOpen(t, opts, m.durable(1))
 			l = s.Log(1)
 		}
-		repair(t, l, false, sourceOf(m))
+		repair(t, l, sourceOf(m))
 		checkLog(t, l, m, 1000)
 	}
 }
@@ -162,7 +162,7 @@ func TestLostSpillFileTakesOnlyItsBatches(t *testing.T) {
 				t.Errorf("without file %d: %d of %d batches can be read after a checkpoint", lost, n, len(m.bases))
 			}
 		}
-		repair(t, l, false, sourceOf(m))
+		repair(t, l, sourceOf(m))
 		checkLog(t, l, m, 1000)
 	}
 }

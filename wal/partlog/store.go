@@ -139,6 +139,7 @@ func (s *Store) newLog(d *Durable) *Log {
 	l.ckptStart.Store(d.LogStart)
 	l.ckptEnd.Store(d.End)
 	l.captured.Store(d.End)
+	l.uncheckedBelow.Store(d.End)
 	l.view.Store(&View{
 		log:      l,
 		logStart: d.LogStart,

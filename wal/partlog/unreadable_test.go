@@ -66,7 +66,7 @@ func TestUnreadableSectorDamagesOnePartition(t *testing.T) {
 		f.Commit()
 	}
 	checkLog(t, s.Log(2), sound, 1000)
-	repair(t, s.Log(1), false, sourceOf(bad))
+	repair(t, s.Log(1), sourceOf(bad))
 	mustFlush(t, s)
 	checkLog(t, s.Log(1), bad, 1000)
 }
@@ -127,7 +127,7 @@ func TestReadsThatAreRefusedAgainAndAgainAreDamage(t *testing.T) {
 		t.Errorf("damage after %d reads", reads)
 	}
 	unreadable.Remove()
-	repair(t, l, false, nil)
+	repair(t, l, nil)
 	checkLog(t, l, m, 1000)
 }
 

@@ -57,6 +57,10 @@ func (l *Log) Verify(ctx context.Context, pace func(ctx context.Context, bytes i
 		}
 		pos = next
 	}
+	if l.rebuilding.Load() && p.out.Damage == nil {
+		start := l.View().logStart // Rebuild widens it to the whole log
+		p.out.Bad, p.out.Damage = []Range{{start, start}}, l.partlyRebuilt()
+	}
 	p.out.Bytes = p.pass.read
 	if p.out.Damage != nil {
 		l.report(p.out.Damage)

@@ -14,7 +14,11 @@ type View struct {
 	fileEnd  int64 // offsets below are in files
 	epochs   []EpochStart
 	aborted  *abortedTxns // nil: none
+	revision uint32       // see Origin.Revision
 	dropped  bool
+	frozen   bool // reads do not follow a later view, see Frozen
+	// repairing allows reads of a log that is being rebuilt.
+	repairing bool
 }
 
 // LogStart returns the log start offset, the lowest offset that may be read.

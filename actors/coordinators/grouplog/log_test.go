@@ -173,8 +173,8 @@ func TestLogMayEndInWhatWasCompacted(t *testing.T) {
 	flush := store.BeginFlush()
 	require.NoError(t, flush.Run(t.Context()))
 	flush.Commit()
-	nothing := func(_ context.Context, _, to int64) ([]byte, int64, error) { return nil, to, nil }
-	_, err = part.Mend(t.Context(), []partlog.Range{{To: 1}}, nothing, nil)
+	nothing := func(_ context.Context, _, to int64) (partlog.Chunk, error) { return partlog.Chunk{Next: to}, nil }
+	_, err = part.Rebuild(t.Context(), []partlog.Range{{To: 1}}, nothing, nil)
 	require.NoError(t, err)
 	require.NoError(t, store.Close())
 	store, err = partlog.Open(opts, []partlog.Durable{{ID: 1, End: 1, StableEnd: 1, Epochs: []partlog.EpochStart{{}}}})

@@ -6,6 +6,7 @@ import (
 
 	"chronik/cluster/metafsm"
 	"chronik/cluster/replica"
+	"chronik/wal/partlog"
 )
 
 // moveRequest names a move.
@@ -31,23 +32,37 @@ type sealResponse struct{ replica.Moved }
 // source is the old shard of a move, wherever it is.
 type source struct{ n *Node }
 
-// Pull implements mover.Source. A replica on this node saves the way to the
-// leader as long as it has more.
+// Pull implements mover.Source. It reads a follower on this node as long as that has more, which
+// saves the network. A compacted topic is read from the leader alone: a change of the source may
+// make the copy start over (R24).
 func (s source) Pull(ctx context.Context, m *metafsm.Move, from int64, maxBytes int) (c replica.Chunk, byLeader bool, err error) {
 	req := pullRequest{Partition: m.Partition, Shard: m.From, From: from, MaxBytes: maxBytes}
-	if own, err := s.n.pull(&req); err == nil && (own.Leads || from >= 0 && own.End > from) {
-		return own.Chunk, own.Leads, nil
-	}
 	leader, err := s.n.LeaderOf(m.From)
+	leads := err == nil && leader.ID == s.n.ID()
+	if t := s.n.Image.Load().TopicByID(m.Topic); leads || t == nil || !t.Config.Compacts() {
+		if own, err := s.n.pull(&req); err == nil && (own.Leads || from >= 0 && own.End > from) {
+			return own.Chunk, own.Leads, nil
+		}
+	}
 	if err != nil {
 		return c, false, err
 	}
-	if leader.ID == s.n.ID() {
+	if leads {
 		return c, false, fmt.Errorf("shard %d is not ready", m.From)
 	}
 	var resp pullResponse
 	err = s.n.CallBulk(ctx, leader.Name, methodPull, &req, &resp)
+	resp.Origin = OriginAt(leader, resp.Origin)
 	return resp.Chunk, resp.Leads, err
+}
+
+// OriginAt returns the origin of a chunk from a peer. Releases before feature level 3 send none;
+// the peer's registration stands in for it.
+func OriginAt(peer *metafsm.Broker, sent partlog.Origin) partlog.Origin {
+	if sent.Node == "" {
+		return partlog.Origin{Node: peer.Name, Boot: peer.BootEpoch}
+	}
+	return sent
 }
 
 // Seal implements mover.Source.
@@ -70,6 +85,7 @@ func (n *Node) pull(req *pullRequest) (*pullResponse, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.Origin.Node, c.Origin.Boot = n.Name, n.BootEpoch
 	return &pullResponse{Chunk: c, Leads: leads}, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"chronik/actors/node/core"
 	"chronik/actors/shards/checkpointer"
 	"chronik/actors/shards/repair"
 	"chronik/cluster/metafsm"
@@ -33,6 +34,8 @@ type recordsRequest struct {
 type recordsResponse struct {
 	Batches []byte `msgpack:"batches"`
 	Next    int64  `msgpack:"next"` // complete up to here
+	// Origin is empty from releases before feature level 3.
+	Origin partlog.Origin `msgpack:"origin"`
 }
 
 // hosted returns the partitions of which this node has replicas.
@@ -64,9 +67,8 @@ func (k *Keeper) mend(ctx context.Context, t repair.Target) error {
 		return nil // gone meanwhile
 	}
 	name := k.PartitionName(t.Partition)
-	topic, _, known := k.Image.Load().Partition(t.Partition)
 	begin := k.Work.Now()
-	bytes, err := repair.Mend(ctx, l, known && topic.Config.Compacts(), k.peersFor(s, t), k.opts.FillPace)
+	bytes, err := repair.Mend(ctx, l, k.peersFor(s, t), k.opts.FillPace)
 	switch {
 	case errors.Is(err, partlog.ErrSync):
 		k.Fatal(err)
@@ -92,12 +94,12 @@ func (k *Keeper) peersFor(s *metafsm.Shard, t repair.Target) []repair.Peer {
 			continue
 		}
 		name := node.Name
-		peers = append(peers, repair.Peer{Name: name, Records: func(ctx context.Context, from, to int64) ([]byte, int64, error) {
+		peers = append(peers, repair.Peer{Name: name, Records: func(ctx context.Context, from, to int64) (partlog.Chunk, error) {
 			ctx, cancel := k.Work.Within(ctx, recordsTimeout)
 			defer cancel()
 			var resp recordsResponse
 			err := k.CallBulk(ctx, name, methodRecords, &recordsRequest{Shard: t.Shard, Partition: t.Partition, From: from, To: to}, &resp)
-			return resp.Batches, resp.Next, err
+			return partlog.Chunk{Batches: resp.Batches, Next: resp.Next, Origin: core.OriginAt(node, resp.Origin)}, err
 		}})
 	}
 	return peers
@@ -106,7 +108,8 @@ func (k *Keeper) peersFor(s *metafsm.Shard, t repair.Target) []repair.Peer {
 // records answers another replica that asks for committed batches. Its own state
 // must be beyond what is asked for, or it could take an end for a gap.
 func (k *Keeper) records(req *recordsRequest) (*recordsResponse, error) {
-	l, err := k.soundLog(req.Shard, req.Partition)
+	d := k.Shards.Replica(req.Shard)
+	l, err := k.soundLog(d, req.Partition)
 	if err != nil {
 		return nil, err
 	}
@@ -119,30 +122,26 @@ func (k *Keeper) records(req *recordsRequest) (*recordsResponse, error) {
 	case v.LogStart() > req.From:
 		return nil, fmt.Errorf("its log starts at %d, asked for is %d", v.LogStart(), req.From)
 	}
-	var r partlog.Read
-	defer r.Release()
-	if err := v.Read(&r, req.From, k.opts.RecordsBytes, true, req.To); err != nil {
+	c, err := v.ReadChunk(req.From, req.To, k.opts.RecordsBytes)
+	if err != nil {
 		return nil, err
 	}
-	resp := &recordsResponse{Next: req.To, Batches: make([]byte, 0, r.Bytes)}
-	for _, buf := range r.Bufs {
-		resp.Batches = append(resp.Batches, buf...)
-	}
-	if r.Bytes > 0 {
-		resp.Next, err = replica.EndOf(resp.Batches)
-	}
-	return resp, err
+	c.Origin.Node, c.Origin.Boot, c.Origin.Replica = k.Name, k.BootEpoch, d.ReplicaID()
+	return &recordsResponse{Batches: c.Batches, Next: c.Next, Origin: c.Origin}, nil
 }
 
-// soundLog returns the log of a partition that this node can serve.
-func (k *Keeper) soundLog(shard, partition uint64) (*partlog.Log, error) {
-	l := k.logOf(repair.Target{Shard: shard, Partition: partition})
+// soundLog returns the log of a partition that a local replica, which may be nil, can serve.
+func (k *Keeper) soundLog(d *replica.Data, partition uint64) (*partlog.Log, error) {
+	var l *partlog.Log
+	if d != nil {
+		l = d.Log(partition)
+	}
 	switch {
 	case l == nil:
 		return nil, errors.New("it does not have the partition")
 	case l.Damage() != nil:
 		return nil, l.Damage()
-	case !k.Leaders.Serves(k.ID(), shard, partition):
+	case !k.Leaders.Serves(k.ID(), d.ShardID(), partition):
 		return nil, errors.New("its replica is offline")
 	}
 	return l, nil

@@ -81,7 +81,9 @@ type Actor struct {
 	leads map[uint64]bool
 	busy  map[uint64]bool      // new ids with a step under way
 	pause map[uint64]time.Time // new ids that wait
-	free  clock                // of all imports
+	// copies are the origins of the imports, by new id.
+	copies map[uint64]*copying
+	free   clock // of all imports
 	// slowed are the rates of the moves that are throttled, and slow is their clock.
 	slowed map[uint64]int64
 	slow   clock
@@ -93,7 +95,7 @@ type Actor struct {
 // New creates the actor; it is the actor's producer.
 func New(opts Options) *Actor {
 	opts.EnsureDefaults()
-	a := &Actor{opts: opts, leads: make(map[uint64]bool), busy: make(map[uint64]bool), pause: make(map[uint64]time.Time)}
+	a := &Actor{opts: opts, leads: make(map[uint64]bool), busy: make(map[uint64]bool), pause: make(map[uint64]time.Time), copies: make(map[uint64]*copying)}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	return a
 }
@@ -180,10 +182,13 @@ func (a *Actor) start(m *metafsm.Move, now time.Time) {
 	if rate, slowed := a.slowed[m.NewID]; slowed {
 		chunk = min(chunk, chunkBytes(rate))
 	}
+	if a.copies[m.NewID] == nil {
+		a.copies[m.NewID] = &copying{next: -1}
+	}
+	s := step{opts: opts, m: m, level: a.image.Level(), copy: a.copies[m.NewID], chunk: chunk}
 	a.opts.Run(func() {
 		ctx, cancel := context.WithTimeout(parent, stepTimeout)
 		defer cancel()
-		s := step{opts: opts, m: m, chunk: chunk}
 		err := s.run(ctx)
 		self.Send(&stepDone{id: m.NewID, out: s.out, err: err})
 	})
@@ -224,5 +229,6 @@ func (a *Actor) forget() {
 			delete(a.pause, id)
 		}
 	}
+	maps.DeleteFunc(a.copies, func(id uint64, _ *copying) bool { return !live[id] })
 	a.opts.Progress.keep(live)
 }

@@ -28,8 +28,8 @@ type Target interface {
 	Bytes(m *metafsm.Move) int64
 	// Prepare makes the partition one that takes imports.
 	Prepare(ctx context.Context, m *metafsm.Move, start int64) error
-	// Import appends batches, back to back.
-	Import(ctx context.Context, m *metafsm.Move, batches []byte) error
+	// Import appends batches, back to back, in the given Raft term or not at all.
+	Import(ctx context.Context, m *metafsm.Move, term uint64, batches []byte) error
 	// Open makes the partition writable.
 	Open(ctx context.Context, m *metafsm.Move, state replica.Moved) error
 }

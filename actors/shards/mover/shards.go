@@ -182,7 +182,7 @@ func (s *Shards) control(ctx context.Context, m *metafsm.Move, item entry.Item) 
 
 // Import implements [Target]. Batches come from another node or from files: each is checked
 // before it is proposed.
-func (s *Shards) Import(ctx context.Context, m *metafsm.Move, batches []byte) error {
+func (s *Shards) Import(ctx context.Context, m *metafsm.Move, term uint64, batches []byte) error {
 	to, ok := s.local.Shard(m.To)
 	if !ok {
 		return errNoShard
@@ -198,7 +198,7 @@ func (s *Shards) Import(ctx context.Context, m *metafsm.Move, batches []byte) er
 			return fmt.Errorf("the batch at offset %d is damaged", b.BaseOffset())
 		}
 		ops = append(ops, &commit.Op{
-			Lane: lane, Partition: m.NewID, Bytes: len(b), Control: entry.Import{Partition: m.NewID, Batch: b},
+			Lane: lane, Term: term, Partition: m.NewID, Bytes: len(b), Control: entry.Import{Partition: m.NewID, Batch: b},
 		})
 		batches = rest
 	}

@@ -180,7 +180,7 @@ func (p port) Prepare(_ context.Context, m *metafsm.Move, start int64) error {
 
 // Import implements mover.Target. The batches are proposed together; the world
 // lets some of them get lost.
-func (p port) Import(_ context.Context, m *metafsm.Move, batches []byte) (err error) {
+func (p port) Import(_ context.Context, m *metafsm.Move, _ uint64, batches []byte) (err error) {
 	all := p.w.batches(batches)
 	left := len(all)
 	p.w.await(func(done func()) {

@@ -8,6 +8,7 @@ import (
 
 	"chronik/cluster/metafsm"
 	"chronik/cluster/replica"
+	"chronik/wal/partlog"
 )
 
 // epochMargin is how far the new shard's epoch base is put above the leader epoch
@@ -33,18 +34,65 @@ type outcome struct {
 type step struct {
 	opts  *Options
 	m     *metafsm.Move
+	level uint32 // the cluster's feature level
+	copy  *copying
 	chunk int // bytes to pull and import at once
 	out   outcome
 }
 
+// copying is what this node knows of the origin of a move's imports. One step uses it at a time.
+type copying struct {
+	splice partlog.Splice
+	term   uint64 // of the new shard at the last import
+	next   int64  // end of the imports that splice describes; -1 if another node began the copy
+}
+
+// admit checks that a chunk may be appended to what the new shard holds (R24).
+func (c *copying) admit(h replica.Holding, chunk *replica.Chunk, end int64) error {
+	if c.term != h.Term() && c.next != h.End { // another leader may have imported
+		c.splice = partlog.Continuation()
+	}
+	c.term = h.Term()
+	// Offsets below the log start do not count: the opening hides them.
+	return c.splice.Admit(max(h.End, chunk.First), partlog.Chunk{Batches: chunk.Batches, Next: end, Origin: chunk.Origin})
+}
+
 func (s *step) run(ctx context.Context) error {
 	s.out.have, s.out.left = -1, -1
+	err := s.proceed(ctx)
+	if errors.Is(err, partlog.ErrCompacted) {
+		return s.restart(ctx)
+	}
+	return err
+}
+
+var errRestarted = errors.New("the copy starts over: its source has changed, and replicas compact independently")
+
+// restart discards the imports and begins the move again under a new id.
+func (s *step) restart(ctx context.Context) error {
+	cmds := []metafsm.Command{&metafsm.RestartMove{Partition: s.m.Partition, NewID: s.m.NewID}}
+	if s.level < metafsm.RestartMoveLevel { // a crash between these two cancels the move
+		cmds = []metafsm.Command{
+			&metafsm.CancelMove{Partition: s.m.Partition, NewID: s.m.NewID},
+			&metafsm.BeginMove{Partition: s.m.Partition, To: s.m.To, EpochBase: s.m.EpochBase},
+		}
+	}
+	for _, cmd := range cmds {
+		if _, err := s.opts.Propose(ctx, cmd); err != nil {
+			return fmt.Errorf("restart: %w", err)
+		}
+	}
+	return errRestarted
+}
+
+func (s *step) proceed(ctx context.Context) error {
 	for {
 		h := s.opts.Target.Holding(s.m)
 		switch {
 		case h.Held == replica.Nothing:
 			c, _, err := s.opts.Source.Pull(ctx, s.m, -1, 0)
 			if err == nil {
+				*s.copy = copying{next: c.First}
 				err = s.opts.Target.Prepare(ctx, s.m, c.First)
 			}
 			if err != nil {
@@ -53,9 +101,9 @@ func (s *step) run(ctx context.Context) error {
 		case h.Held == replica.Open:
 			return s.finish(ctx, h)
 		case s.m.Phase == metafsm.MoveSealed:
-			return s.complete(ctx, h.End)
+			return s.complete(ctx, h)
 		default:
-			level, err := s.pull(ctx, h.End, s.chunk)
+			level, err := s.pull(ctx, h, s.chunk)
 			if err != nil || !level {
 				s.out.paced = true
 				return err
@@ -68,13 +116,13 @@ func (s *step) run(ctx context.Context) error {
 }
 
 // pull imports the next part and tells if nothing was missing then.
-func (s *step) pull(ctx context.Context, from int64, maxBytes int) (level bool, err error) {
-	c, byLeader, err := s.opts.Source.Pull(ctx, s.m, from, maxBytes)
+func (s *step) pull(ctx context.Context, h replica.Holding, maxBytes int) (level bool, err error) {
+	c, byLeader, err := s.opts.Source.Pull(ctx, s.m, h.End, maxBytes)
 	if err != nil {
 		return false, fmt.Errorf("pull: %w", err)
 	}
 	if len(c.Batches) > 0 {
-		if err := s.opts.Target.Import(ctx, s.m, c.Batches); err != nil {
+		if err := s.take(ctx, h, &c); err != nil {
 			return false, fmt.Errorf("import: %w", err)
 		}
 	}
@@ -82,6 +130,22 @@ func (s *step) pull(ctx context.Context, from int64, maxBytes int) (level bool, 
 	s.out.have = s.opts.Target.Bytes(s.m)
 	s.out.left = max(0, c.Left-s.out.have)
 	return byLeader && len(c.Batches) < maxBytes && s.opts.Target.Holding(s.m).End >= c.End, nil
+}
+
+// take imports a chunk, in the term in which the new shard held h or not at all.
+func (s *step) take(ctx context.Context, h replica.Holding, c *replica.Chunk) error {
+	end, err := replica.EndOf(c.Batches)
+	if err != nil {
+		return err
+	}
+	if err := s.copy.admit(h, c, end); err != nil {
+		return err
+	}
+	if err := s.opts.Target.Import(ctx, s.m, h.Term(), c.Batches); err != nil {
+		return err
+	}
+	s.copy.next = end
+	return nil
 }
 
 // seal has the old shard stop, and the metadata say so.
@@ -119,22 +183,21 @@ var (
 )
 
 // complete imports what is missing of a sealed partition and opens it.
-func (s *step) complete(ctx context.Context, from int64) error {
+func (s *step) complete(ctx context.Context, h replica.Holding) error {
 	moved, err := s.opts.Source.Seal(ctx, s.m)
 	if err != nil {
 		return fmt.Errorf("seal: %w", err)
 	}
-	for from < moved.End {
-		if _, err := s.pull(ctx, from, s.opts.ChunkBytes); err != nil {
+	for h.End < moved.End {
+		if _, err := s.pull(ctx, h, s.opts.ChunkBytes); err != nil {
 			return err
 		}
-		h := s.opts.Target.Holding(s.m)
-		if h.End == from {
+		from := h.End
+		if h = s.opts.Target.Holding(s.m); h.End <= from {
 			return errNothing
 		}
-		from = h.End
 	}
-	if from > moved.End {
+	if h.End > moved.End {
 		return errBeyond
 	}
 	if moved.Epoch > s.m.EpochBase-epochMargin/2 && s.m.EpochBase < EpochBaseAbove(moved.Epoch) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"chronik/wal/partlog"
 )
@@ -23,12 +22,11 @@ type Peer struct {
 // that goes on.
 const rounds = 4
 
-// Mend verifies a partition and takes what is bad from peers, until nothing is
-// found. It returns the bytes that were taken. Peers are asked in their order;
-// one that cannot help gives way to the next. If the partition is compacted, all of it
-// comes from one peer. pace slows writing. It blocks. Any goroutine, one for each
-// partition.
-func Mend(ctx context.Context, l *partlog.Log, compacted bool, peers []Peer, pace func(ctx context.Context, bytes int) error) (int64, error) {
+// Mend verifies a partition and replaces what is corrupt with data from peers, until nothing is
+// found. It returns the bytes that were copied. Peers are tried in order. If compaction prevents
+// joining their data with the local log (R24), the whole log is rebuilt from one of them. pace
+// throttles writing. It blocks. Any goroutine, one for each partition.
+func Mend(ctx context.Context, l *partlog.Log, peers []Peer, pace func(ctx context.Context, bytes int) error) (int64, error) {
 	var bytes int64
 	for range rounds {
 		known := l.Damage()
@@ -45,17 +43,7 @@ func Mend(ctx context.Context, l *partlog.Log, compacted bool, peers []Peer, pac
 		case len(peers) == 0:
 			return bytes, ErrAlone
 		}
-		var runs [][]partlog.Range // each from one peer
-		if compacted {
-			all, err := l.Entire(found.Bad)
-			if err != nil {
-				return bytes, err
-			}
-			runs = append(runs, all)
-		} else {
-			runs = slices.Collect(slices.Chunk(found.Bad, 1))
-		}
-		n, err := mendFrom(ctx, l, runs, peers, pace)
+		n, err := mendFrom(ctx, l, found.Bad, peers, pace)
 		bytes += n
 		if err != nil && !errors.Is(err, partlog.ErrChanged) {
 			return bytes, err
@@ -64,25 +52,35 @@ func Mend(ctx context.Context, l *partlog.Log, compacted bool, peers []Peer, pac
 	return bytes, partlog.ErrChanged
 }
 
-func mendFrom(ctx context.Context, l *partlog.Log, runs [][]partlog.Range, peers []Peer, pace func(ctx context.Context, bytes int) error) (bytes int64, err error) {
-	var errs []error
-	for _, bad := range runs {
-		errs = errs[:0]
-		for _, p := range peers {
-			n, err := l.Mend(ctx, bad, p.Records, pace)
+func mendFrom(ctx context.Context, l *partlog.Log, bad []partlog.Range, peers []Peer, pace func(ctx context.Context, bytes int) error) (bytes int64, err error) {
+	with := func(repair func(context.Context, []partlog.Range, partlog.Source, func(context.Context, int) error) (int64, error), bad []partlog.Range) error {
+		return tryPeers(ctx, peers, func(p Peer) error {
+			n, err := repair(ctx, bad, p.Records, pace)
 			bytes += n
-			if err == nil {
-				errs = errs[:0]
-				break
-			}
-			errs = append(errs, fmt.Errorf("from %s: %w", p.Name, err))
-			if ctx.Err() != nil || errors.Is(err, partlog.ErrSync) || errors.Is(err, partlog.ErrChanged) || errors.Is(err, partlog.ErrNotCheckpointed) {
-				break
-			}
+			return err
+		})
+	}
+	for i := len(bad) - 1; i >= 0 && err == nil; i-- { // each may come from another peer
+		err = with(l.Mend, bad[i:i+1])
+	}
+	if errors.Is(err, partlog.ErrCompacted) {
+		err = with(l.Rebuild, bad)
+	}
+	return bytes, err
+}
+
+// tryPeers calls repair for one peer after the other, until it succeeds or no other peer would help.
+func tryPeers(ctx context.Context, peers []Peer, repair func(Peer) error) error {
+	var errs []error
+	for _, p := range peers {
+		err := repair(p)
+		if err == nil {
+			return nil
 		}
-		if len(errs) > 0 {
-			return bytes, errors.Join(errs...)
+		errs = append(errs, fmt.Errorf("from %s: %w", p.Name, err))
+		if ctx.Err() != nil || errors.Is(err, partlog.ErrSync) || errors.Is(err, partlog.ErrChanged) || errors.Is(err, partlog.ErrNotCheckpointed) {
+			break
 		}
 	}
-	return bytes, nil
+	return errors.Join(errs...)
 }

@@ -26,6 +26,8 @@ type CleanerOptions struct {
 	// Checkpoint asks for a checkpoint of a shard, and does not wait: only what one has is compacted.
 	// nil: they come in their own time.
 	Checkpoint func(shard uint64)
+	// Stalls receives the partitions whose compaction is stuck; nil discards them.
+	Stalls *Stalls
 	// Fatal ends the node: an fsync failed (R12).
 	Fatal  func(error)
 	Logger zerolog.Logger
@@ -41,11 +43,13 @@ type CleanerOptions struct {
 // otherwise useless. It goes through them one at a time on a goroutine that it owns,
 // because that reads and writes much.
 type Cleaner struct {
-	opts   CleanerOptions
-	timer  *runtime.Timer
-	asked  bool            // for checkpoints, in the last pass: the next one does not, or they would never end
-	ctx    context.Context //nolint:containedctx // ends the pass under way
-	cancel context.CancelFunc
+	opts  CleanerOptions
+	timer *runtime.Timer
+	asked bool // for checkpoints, in the last pass: the next one does not, or they would never end
+	// tracked is by partition id. Only the running pass uses it.
+	tracked map[uint64]tracking
+	ctx     context.Context //nolint:containedctx // ends the pass under way
+	cancel  context.CancelFunc
 }
 
 // passed ends a pass of the cleaner; asked tells that it has asked for checkpoints.
@@ -62,6 +66,9 @@ func NewCleaner(opts CleanerOptions) *Cleaner {
 	}
 	if opts.Settled == nil {
 		opts.Settled = func() bool { return true }
+	}
+	if opts.Stalls == nil {
+		opts.Stalls = new(Stalls)
 	}
 	c := &Cleaner{opts: opts}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -105,29 +112,45 @@ func (c *Cleaner) Receive(ctx *runtime.Context, msg any) {
 }
 
 func (c *Cleaner) pass(nowMs int64) {
+	tracked := make(map[uint64]tracking)
+	var stalls []Stall
 	for t := range c.opts.Image().Topics() {
-		cleaning := partlog.Cleaning{
-			NowMs: nowMs, MinDirtyRatio: t.Config.MinCleanableDirtyRatio, DeleteRetentionMs: t.Config.DeleteRetentionMs,
-			MinLagMs: t.Config.MinCompactionLagMs, MaxLagMs: t.Config.MaxCompactionLagMs,
-			Pace: c.opts.Pace,
-		}
 		for i := range t.Partitions {
 			if c.ctx.Err() != nil {
 				return
 			}
-			l := c.log(&t.Partitions[i])
+			p := &t.Partitions[i]
+			l := c.log(p)
 			if l == nil {
 				continue
 			}
 			if t.Config.Compacts() {
-				cleaning.KeepTombstones = c.opts.Image().Move(t.Partitions[i].ID) != nil
-				done, err := l.Clean(c.ctx, cleaning)
-				c.report(t, &t.Partitions[i], "compaction", done, err)
+				state := c.tracked[p.ID]
+				if c.compact(t, p, l, &state, nowMs) {
+					state.stall.Topic, state.stall.Partition = t.Name, p.Index
+					stalls = append(stalls, state.stall)
+				}
+				if state.stall.Reason != nil || state.copiedMs != 0 {
+					tracked[p.ID] = state
+				}
 			}
 			done, err := l.Reclaim(c.ctx, c.opts.Pace)
-			c.report(t, &t.Partitions[i], "copy out of the write-ahead log's files", done, err)
+			c.report(t, p, "copy out of the write-ahead log's files", done, err)
 		}
 	}
+	c.tracked = tracked
+	c.opts.Stalls.list.Store(&stalls)
+}
+
+// compact cleans one partition and reports whether its compaction is stuck.
+func (c *Cleaner) compact(t *metafsm.Topic, p *metafsm.Partition, l *partlog.Log, state *tracking, nowMs int64) bool {
+	done, err := l.Clean(c.ctx, partlog.Cleaning{
+		NowMs: nowMs, MinDirtyRatio: t.Config.MinCleanableDirtyRatio, DeleteRetentionMs: t.Config.DeleteRetentionMs,
+		MinLagMs: t.Config.MinCompactionLagMs, MaxLagMs: t.Config.MaxCompactionLagMs, Pace: c.opts.Pace,
+		KeepTombstones: state.holdsTombstones(nowMs, c.opts.Image().Move(p.ID) != nil, l.TakeCopied()),
+	})
+	c.report(t, p, "compaction", done, err)
+	return state.note(time.UnixMilli(nowMs), done, err)
 }
 
 // askForCheckpoints asks for those that compaction waits for, and tells if there are any.

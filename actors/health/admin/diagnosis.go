@@ -38,6 +38,7 @@ const (
 	KindUnderReplicated = "under-replicated"    // fewer replicas in sync than there should be
 	KindHotMailbox      = "hot-mailbox"         // an actor gets more than it can handle
 	KindHangingTxn      = "hanging-transaction" // a transaction does not end
+	KindStuckCompaction = "stuck-compaction"    // a partition's compaction is due and makes no progress
 	KindStalledGroup    = "stalled-group"       // a consumer group does not get on
 	KindCertificate     = "certificate"         // it expires soon, or its new files cannot be used
 )

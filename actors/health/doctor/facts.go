@@ -9,6 +9,7 @@ import (
 	"chronik/actors/health/admin"
 	"chronik/actors/runtime"
 	"chronik/actors/serve/conn"
+	"chronik/actors/shards/retention"
 	"chronik/cluster/groupfsm"
 )
 
@@ -25,6 +26,8 @@ type Facts struct {
 	Transactions []Transaction
 	Disk         Disk
 	Clock        Clock
+	// Compaction lists the partitions whose compaction is stuck.
+	Compaction []retention.Stall
 	// Certificates are those that the node shows.
 	Certificates []Certificate
 	// WithoutThem says how to go on if the majority of a shard never comes back.

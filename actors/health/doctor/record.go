@@ -45,7 +45,7 @@ func (r *Record) Examine(f *Facts) []admin.Finding {
 // order has causes before what they lead to.
 var order = []string{
 	admin.KindSilentNode, admin.KindCutLink, admin.KindFullDisk, admin.KindSlowDisk, admin.KindStuckActor, admin.KindDamaged, admin.KindWrongClock, admin.KindLeaderless,
-	admin.KindLostAppend, admin.KindLostRequest, admin.KindCreditLeak, admin.KindUnderReplicated, admin.KindHotMailbox, admin.KindHangingTxn, admin.KindStalledGroup, admin.KindCertificate,
+	admin.KindLostAppend, admin.KindLostRequest, admin.KindCreditLeak, admin.KindUnderReplicated, admin.KindHotMailbox, admin.KindHangingTxn, admin.KindStuckCompaction, admin.KindStalledGroup, admin.KindCertificate,
 }
 
 // Kinds returns the kinds of findings that a node itself can have, causes first.

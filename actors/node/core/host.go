@@ -70,7 +70,8 @@ func (n *Node) Host() error {
 		return err
 	}
 	c := opts.Cleaner
-	c.Settled, c.Logger = n.Clock.Settled, n.Logger
+	n.Stalls.Register(n.Metrics)
+	c.Settled, c.Logger, c.Stalls = n.Clock.Settled, n.Logger, &n.Stalls
 	c.Image, c.Table, c.Checkpoint, c.Fatal, c.Go = n.Image.Load, &n.Table, n.checkpointDue, n.Fatal, n.Jobs("cleaner")
 	if err := n.Spawn(nil, "cleaner", func() runtime.Actor { return retention.NewCleaner(c) }, nil); err != nil {
 		return err

@@ -16,6 +16,7 @@ import (
 	"chronik/actors/runtime"
 	"chronik/actors/shards/mover"
 	"chronik/actors/shards/partition"
+	"chronik/actors/shards/retention"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"
 )
@@ -59,6 +60,7 @@ type Node struct {
 	Moves   mover.Progress
 	Moving  *mover.Shards // the ends of moves that are here
 	Divided Divided
+	Stalls  retention.Stalls // partitions whose compaction is stuck
 
 	// The actors that have to hear of news.
 	Formation, Checkpointer, Metadata, Controller, Replicas, Membership, Mover Actor

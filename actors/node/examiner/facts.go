@@ -46,7 +46,7 @@ func (x *Examiner) facts() *doctor.Facts {
 		}
 		f.Shards = append(f.Shards, sh)
 	}
-	f.Clock, f.Transactions = x.clockFacts(), x.txnFacts(f.Now)
+	f.Clock, f.Transactions, f.Compaction = x.clockFacts(), x.txnFacts(f.Now), x.Stalls.List()
 	return f
 }
 

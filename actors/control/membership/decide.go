@@ -119,10 +119,8 @@ func (f *facts) add() step {
 // promote promotes caught-up members while there are too few voters, from the rack with the
 // fewest voters first. A sole voter gets a second one in any case: it could not leave otherwise.
 func (f *facts) promote() step {
-	wanted := placement.WantedVoters(f.image, f.shard, f.params)
-	few := f.shard.Voters() < wanted || f.shard.Voters() == 1 && f.shard.Kind != metafsm.Meta
 	for _, r := range f.shard.Replicas {
-		if f.mayVote(r) && (r.Role == metafsm.Voter || r.Role == metafsm.NonVoter && few && !f.cordoned(r.ReplicaID) && !f.defers(r)) {
+		if f.mayVote(r) && (r.Role == metafsm.Voter || placement.AwaitsPromotion(f.image, f.shard, r, f.params) && !f.defers(r)) {
 			return step{kind: promote, replica: r.ReplicaID}
 		}
 	}

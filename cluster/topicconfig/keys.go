@@ -68,7 +68,7 @@ var (
 var table = []Key{
 	{
 		Name: "cleanup.policy", Type: List, Default: "delete", Synonym: "log.cleanup.policy", Honoured: ByRetention,
-		Doc: "How old records go: \"delete\" drops whole segments by age and size, \"compact\" keeps the last record of each key; both may be given, and with neither all records stay. The newest segment is never compacted.",
+		Doc: "How old records go: \"delete\" drops whole segments by age and size, \"compact\" keeps the last record of each key; both may be given, and with neither all records stay. The newest segment is compacted only after max.compaction.lag.ms.",
 		set: setCleanup,
 	},
 	{

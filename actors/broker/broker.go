@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"chronik/actors/health/admin"
+	"chronik/actors/health/doctor"
 	"chronik/actors/node"
 	"chronik/actors/node/datadir"
 	"chronik/actors/node/lifecycle"
@@ -48,6 +49,7 @@ type Broker struct {
 	certs   certificates
 	audit   *audit.Log // nil without
 	chaos   seams
+	memory  doctor.Memory // see memoryFacts
 
 	giveUp context.CancelCauseFunc // ends a start
 	fatal  chan error
@@ -72,6 +74,9 @@ func Start(ctx context.Context, cfg Config) (*Broker, error) {
 	cfg.EnsureDefaults()
 	if err := cfg.Validate(); err != nil {
 		return nil, err
+	}
+	if warning := cfg.MemoryWarning(); warning != "" {
+		cfg.Logger.Warn().Msg(warning + "; lower --memory")
 	}
 	for {
 		b, err := startOnce(ctx, cfg)

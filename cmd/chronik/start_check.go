@@ -30,6 +30,9 @@ func (s *settings) check(cmd *cobra.Command, from *origins, loadErr error) error
 		}
 		fmt.Fprintln(out)
 	}
+	if warning := cfg.MemoryWarning(); warning != "" {
+		text.Fprintf(out, "! %s\n", warning)
+	}
 	wrong := errors.Join(loadErr, err)
 	all := wrong
 	if wrong == nil { // else it would be told twice

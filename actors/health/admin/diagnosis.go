@@ -25,6 +25,7 @@ type Peer struct {
 // The kinds of findings, causes before what they lead to.
 const (
 	KindSilentNode      = "silent-node"         // it does not tell how it is
+	KindMisconfigured   = "misconfigured"       // settings conflict with other nodes or with the machine
 	KindCutLink         = "cut-link"            // two nodes do not reach each other
 	KindFullDisk        = "full-disk"           // records are refused for want of space
 	KindSlowDisk        = "slow-disk"           // fsyncs take long

@@ -30,6 +30,9 @@ type Facts struct {
 	Compaction []retention.Stall
 	// Certificates are those that the node shows.
 	Certificates []Certificate
+	// Members are the running members of the cluster, this node included.
+	Members []Member
+	Memory  Memory
 	// WithoutThem says how to go on if the majority of a shard never comes back.
 	WithoutThem string
 	// Unreached are the nodes to which this one has no link.

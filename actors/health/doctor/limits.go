@@ -33,6 +33,7 @@ const (
 	linkFor       = 3 * time.Second
 	leaderlessFor = 5 * time.Second // several elections
 	replicasFor   = 10 * time.Second
+	conflictFor   = 5 * time.Second // gossip shows a replaced node for a moment
 	slowFor       = 5 * time.Second
 	rebalanceFor  = time.Minute
 	hangingFor    = time.Minute     // a coordinator that is being elected ends it then

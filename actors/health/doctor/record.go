@@ -44,7 +44,7 @@ func (r *Record) Examine(f *Facts) []admin.Finding {
 
 // order has causes before what they lead to.
 var order = []string{
-	admin.KindSilentNode, admin.KindCutLink, admin.KindFullDisk, admin.KindSlowDisk, admin.KindStuckActor, admin.KindDamaged, admin.KindWrongClock, admin.KindLeaderless,
+	admin.KindSilentNode, admin.KindMisconfigured, admin.KindCutLink, admin.KindFullDisk, admin.KindSlowDisk, admin.KindStuckActor, admin.KindDamaged, admin.KindWrongClock, admin.KindLeaderless,
 	admin.KindLostAppend, admin.KindLostRequest, admin.KindCreditLeak, admin.KindUnderReplicated, admin.KindHotMailbox, admin.KindHangingTxn, admin.KindStuckCompaction, admin.KindStalledGroup, admin.KindCertificate,
 }
 
@@ -67,7 +67,7 @@ func Merge(all []*admin.Diagnosis) []admin.Finding {
 	for _, d := range all {
 		for _, f := range d.Findings {
 			i := slices.IndexFunc(out, func(o admin.Finding) bool {
-				return (f.Kind == admin.KindLeaderless || f.Kind == admin.KindCutLink) && o.Kind == f.Kind && o.Subject == f.Subject
+				return (f.Kind == admin.KindMisconfigured || f.Kind == admin.KindLeaderless || f.Kind == admin.KindCutLink) && o.Kind == f.Kind && o.Subject == f.Subject
 			})
 			if i < 0 {
 				out = append(out, f)

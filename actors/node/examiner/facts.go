@@ -24,6 +24,7 @@ func (x *Examiner) facts() *doctor.Facts {
 	}
 	x.more(f)
 	image, now := x.Image.Load(), x.System.Elapsed()
+	f.Members = x.members(image)
 	for _, s := range image.Shards() {
 		p, told := x.Progress(s.ID)
 		sh := doctor.Shard{Shard: x.shardStatus(image, s, p, told)}

@@ -55,6 +55,9 @@ func (x *Examiner) Cluster(ctx context.Context) (*admin.Cluster, error) {
 	if lost := x.lostMajority(c); lost != "" {
 		c.Problems = append(c.Problems, lost)
 	}
+	for _, conflict := range doctor.Conflicts(x.members(image)) {
+		c.Problems = append(c.Problems, conflict.Problem)
+	}
 	c.Problems = append(c.Problems, doctor.Problems(c, image)...)
 	return c, nil
 }

@@ -6,6 +6,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"golang.org/x/net/publicsuffix"
 )
 
 // ownNames returns the host names that stand for this node: what its settings call it, and the
@@ -22,7 +24,7 @@ func (b *Broker) ownNames() []string {
 			host = addr // advertised for gossip without a port
 		}
 		if host != "" {
-			names = append(names, host)
+			names = append(append(names, host), kubernetesShortNames(host)...)
 		}
 	}
 	machine := hostName()
@@ -31,6 +33,26 @@ func (b *Broker) ownNames() []string {
 		names = append(names, machine+"."+domain)
 	}
 	return names
+}
+
+// kubernetesShortNames returns the names that resolve inside Kubernetes to the pod
+// POD.SERVICE.NAMESPACE.svc or its services; a StatefulSet's client service is taken to have the
+// set's name. Names that end in a public top-level domain, as in a namespace "dev", are left out:
+// a web page could own them and use them for DNS rebinding.
+func kubernetesShortNames(host string) []string {
+	labels := strings.Split(strings.ToLower(host), ".")
+	if len(labels) < 4 || labels[3] != "svc" {
+		return nil
+	}
+	pod, service, namespace := labels[0], labels[1], labels[2]
+	names := []string{pod + "." + service, pod + "." + service + "." + namespace, service + "." + namespace}
+	if ordinal := strings.LastIndexByte(pod, '-'); ordinal > 0 {
+		names = append(names, pod[:ordinal]+"."+namespace)
+	}
+	return slices.DeleteFunc(names, func(name string) bool {
+		suffix, icann := publicsuffix.PublicSuffix(name)
+		return icann || strings.Contains(suffix, ".")
+	})
 }
 
 // searchDomains returns the domains of resolv.conf(5).

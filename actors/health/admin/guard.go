@@ -18,8 +18,8 @@ var privateDomains = []string{"localhost", "local", "internal", "svc", "home.arp
 
 // guarded refuses what a page of another web site asks for. Such a page can give its own host
 // name the node's address (DNS rebinding), and then ask as if it came from here: only the name
-// tells. /ready and /health answer to all, since they tell nothing of value and some load
-// balancers ask under names of their own.
+// tells. The probes are exempt: they reveal nothing sensitive, and some load balancers send
+// names of their own.
 func guarded(next http.Handler, names []string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !isOpen(r) && !isOwnName(hostOf(r.Host), names) {

@@ -93,6 +93,11 @@ func (n *Node) Change(ctx context.Context, c admin.Change) (*admin.Progress, err
 	return changes.Step(ctx, n.Node, c)
 }
 
+// CanStop reports whether every shard keeps its quorum if a node is stopped now.
+func (n *Node) CanStop(ctx context.Context, q admin.StopQuery) (*admin.StopCheck, error) {
+	return changes.CanStop(ctx, n.Node, q)
+}
+
 // ViewChanged takes from gossip who is there. It does not wait.
 func (n *Node) ViewChanged(v *discovery.View) {
 	n.Life.ViewChanged(v)

@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
+	"strings"
 	"syscall"
 	"time"
 
@@ -33,7 +35,7 @@ func newCluster() *cobra.Command {
   chronik cluster remove 3`,
 		Args: noSubcommand, RunE: needSubcommand,
 	}
-	cmd.AddCommand(newClusterStatus(), newClusterTransfer(), newClusterDrain(), newClusterUndrain(), newClusterRemove(), newClusterRebalance(), newClusterCompare(), newClusterFeatures())
+	cmd.AddCommand(newClusterStatus(), newClusterCanStop(), newClusterTransfer(), newClusterDrain(), newClusterUndrain(), newClusterRemove(), newClusterRebalance(), newClusterCompare(), newClusterFeatures())
 	return cmd
 }
 
@@ -52,14 +54,27 @@ func (f *adminFlags) add(cmd *cobra.Command, jsonUsage string) {
 	f.access.add(cmd)
 }
 
-// addresses returns where to ask: the flag, or else the variable, or else the default, with
-// ports.
+// addresses returns the admin APIs to use, with ports: those of the flag, or else of CHRONIK_ADMIN,
+// or else that of a node configured by this environment, or else the default.
 func (f *adminFlags) addresses() ([]string, error) {
-	all, err := addresses(cmp.Or(f.addr, os.Getenv(envPrefix+"ADMIN"), defaultAdmin), defaultAdminPort)
+	all, err := addresses(cmp.Or(f.addr, os.Getenv(envPrefix+"ADMIN"), ownAdminAddress(os.Getenv(envPrefix+"ADMIN_ADDR")), defaultAdmin), defaultAdminPort)
 	if err != nil {
 		return nil, usagef("--admin: %w", err)
 	}
 	return all, nil
+}
+
+// ownAdminAddress returns where this machine reaches an admin API that listens at an address,
+// empty if that is unknown.
+func ownAdminAddress(listen string) string {
+	host, port, err := net.SplitHostPort(strings.TrimSpace(listen))
+	if err != nil || port == "0" {
+		return ""
+	}
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host = "127.0.0.1" // Go's wildcard listeners accept IPv4 and IPv6
+	}
+	return net.JoinHostPort(host, port)
 }
 
 // address returns the only one of them.
@@ -90,6 +105,11 @@ func (f *adminFlags) post(ctx context.Context, path string, in, out any) error {
 
 // notYet is an error that the node may get over.
 type notYet struct{ error }
+
+// unreachableError is a request to the admin API that got no response.
+type unreachableError struct{ error }
+
+func (e unreachableError) Unwrap() error { return e.error }
 
 func (f *adminFlags) do(ctx context.Context, method, path string, body []byte, out any) error {
 	addr, err := f.address()
@@ -126,6 +146,9 @@ func (f *adminFlags) do(ctx context.Context, method, path string, body []byte, o
 		}
 		return nil
 	}
+	if method == http.MethodGet && resp.StatusCode == http.StatusMethodNotAllowed {
+		return fmt.Errorf("%s answers %s: it runs an older version, or is no chronik node; give an upgraded node with --admin", addr, resp.Status)
+	}
 	var failure struct{ Error string }
 	unknown := method == http.MethodGet && resp.StatusCode == http.StatusNotFound // each node has what is read
 	if json.Unmarshal(raw, &failure) != nil || failure.Error == "" || unknown {
@@ -150,5 +173,5 @@ func adminUnreachable(addr string, wait time.Duration, err error) error {
 	case errors.Is(err, context.DeadlineExceeded):
 		err = fmt.Errorf("no answer within %v", wait)
 	}
-	return fmt.Errorf("no node answers at %s: %w; is it running, and is --admin right?", addr, err)
+	return unreachableError{fmt.Errorf("no node answers at %s: %w; is it running, and is --admin right?", addr, err)}
 }

@@ -32,6 +32,9 @@ type Options struct {
 	Cluster func(ctx context.Context) (*Cluster, error)
 	// Change takes the next steps of a change.
 	Change func(ctx context.Context, c Change) (*Progress, error)
+	// CanStop checks whether a node can be stopped. An error is answered with status
+	// 503, a [Refusal] with 409.
+	CanStop func(ctx context.Context, q StopQuery) (*StopCheck, error)
 	// Invite makes an invitation that holds for so long.
 	Invite func(life time.Duration) (*Invitation, error)
 	// Chaos returns what breaks the node on purpose, or why that cannot be;
@@ -70,6 +73,8 @@ type Server struct {
 //	GET /health   200 if the process works, 503 with what is wrong if not
 //	GET /metrics  Prometheus text format
 //	GET /api/v1/cluster           the cluster as JSON, see Cluster
+//	GET /api/v1/cluster/can-stop  whether a node can be stopped, see StopQuery
+//	                              and StopCheck
 //	GET /api/v1/doctor            what the node finds wrong as JSON, see Diagnosis
 //	GET /api/v1/overview          all of it at a glance as JSON, see Overview
 //	GET /                         the same as a page for people
@@ -99,6 +104,7 @@ func New(opts Options, ln net.Listener) *Server {
 	mux.Handle("GET /metrics", promhttp.HandlerFor(opts.Gatherer, promhttp.HandlerOpts{}))
 	a := api{opts}
 	mux.HandleFunc("GET /api/v1/cluster", a.cluster)
+	mux.HandleFunc("GET /api/v1/cluster/can-stop", a.canStop)
 	mux.HandleFunc("GET /api/v1/doctor", a.doctor)
 	mux.HandleFunc("GET /api/v1/overview", a.overview)
 	mux.HandleFunc("GET /{$}", a.page)

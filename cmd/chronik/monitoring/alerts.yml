@@ -22,6 +22,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: "Its replicas are away: of three nodes no second one may fail. 'chronik cluster status' at another node says what is missing."
+      # With service discovery, a pod that is gone has no series at all, so 'up == 0' does not fire.
+      - alert: ChronikNodeMissing
+        expr: count(up{job="chronik"}) < max(chronik_cluster_nodes{job="chronik"})
+        for: 2m
+        labels: {severity: red}
+        annotations:
+          summary: "Prometheus finds fewer nodes than the cluster has members"
+          description: "A pod is gone, or is not scraped. 'chronik cluster status' lists the members; 'chronik cluster remove' removes one that is permanently lost."
+      - alert: ChronikAbsent
+        expr: absent(up{job="chronik"})
+        for: 2m
+        labels: {severity: red}
+        annotations:
+          summary: "Prometheus finds no Chronik node"
+          description: "All pods are gone, or the scrape configuration has no job named chronik."
       - alert: ChronikNoLeader
         expr: max by (instance) (chronik_raft_leaderless_shards or chronik_doctor_found{kind="leaderless"}) > 0 # a node that starts has no findings yet
         for: 30s
@@ -119,6 +134,20 @@ groups:
         annotations:
           summary: "shards that {{ $labels.instance }} leads lack a replica in sync"
           description: "'chronik doctor check' names the shards and the replicas. A node that is away has an alert of its own."
+      - alert: ChronikNotReady
+        expr: chronik_ready == 0
+        for: 30m
+        labels: {severity: yellow}
+        annotations:
+          summary: "{{ $labels.instance }} has not been ready for 30 minutes"
+          description: "Rolling updates wait for it. 'chronik doctor ready' says why; 'chronik cluster status' shows the progress of snapshots."
+      - alert: ChronikMixedVersions
+        expr: count(count by (version) (chronik_build_info)) > 1
+        for: 6h
+        labels: {severity: yellow}
+        annotations:
+          summary: "the nodes run different versions"
+          description: "A rolling upgrade has not finished. chronik_build_info shows the version of each node."
       - alert: ChronikFollowerBehind
         expr: chronik_raft_follower_lag_entries > 10000
         for: 5m

@@ -33,7 +33,8 @@ over a variable, a variable over the file. A key that is not known is an error.
 --check prints the settings that come of it, and starts nothing.
 
 When the node serves Kafka clients, it prints one line to stdout with its real
-addresses; port 0 picks a free one. The log goes to stderr.
+addresses; port 0 picks a free one. It may still be catching up then: wait for that
+with 'chronik doctor ready'. The log goes to stderr.
 
   chronik ready kafka=127.0.0.1:9092 admin=127.0.0.1:9644 raft=127.0.0.1:9192
       gossip=127.0.0.1:9193 cluster_id=… node_id=1 took=60ms
@@ -87,7 +88,9 @@ Exit codes: 0 stopped cleanly, 1 failed, 2 wrong usage, 74 the storage failed
 				}
 				line.Msg("variable is not known and has no effect")
 			}
-			return s.serveLocked(cmd.Context(), cfg, cmd.OutOrStdout(), begin)
+			return withFailureMarker(cmd.Context(), s.failureMarker, &cfg.Logger, func() error {
+				return s.serveLocked(cmd.Context(), cfg, cmd.OutOrStdout(), begin)
+			})
 		},
 	}
 	s.add(cmd.Flags())

@@ -195,8 +195,8 @@ func TestSettingsReachTheNode(t *testing.T) {
 	f := pflag.NewFlagSet("start", pflag.ContinueOnError)
 	s.add(f)
 	f.VisitAll(func(flag *pflag.Flag) {
-		if flag.Name == "config" {
-			return // it names the file
+		if flag.Name == "config" || flag.Name == "storage-failure-marker" {
+			return // the command handles these itself
 		}
 		value := cmp.Or(special[flag.Name], values[flag.Value.Type()])
 		with := beside[flag.Name]

@@ -5,22 +5,34 @@
 #
 # Programs on this machine connect to localhost:9092, 19092 or 29092, other containers of the
 # project to chronik1:9095, chronik2:9095 or chronik3:9095. On three machines run one node on
-# each: what protects from a machine's loss is another machine.
+# each: only another machine protects against the loss of a machine.
+#
+# 'up' replaces all changed containers at once. To upgrade without an outage, go node by node:
+#
+#   for node in chronik1 chronik2 chronik3; do
+#     docker compose exec $node chronik cluster can-stop --wait 1h &&
+#       docker compose up -d --wait $node && sleep 10 || break
+#   done
 name: chronik
 
 x-node: &node
   image: chronik:latest
-  restart: on-failure
-  # Longer than the time that a node takes to stop in good order.
+  # Unlike on-failure, this also starts the nodes after a reboot.
+  restart: unless-stopped
+  # Longer than a graceful shutdown (--shutdown-timeout).
   stop_grace_period: 30s
   ulimits:
     nofile: 524288
 
 x-cluster: &cluster
+  CHRONIK_CLUSTER_NAME: ${COMPOSE_PROJECT_NAME}
   CHRONIK_EXPECT: "3"
   CHRONIK_JOIN: chronik1:9193,chronik2:9193,chronik3:9193
   CHRONIK_LISTENERS: HOST://0.0.0.0:9092,NETWORK://0.0.0.0:9095
-  # Of each node under load.
+  # Docker restarts after any exit code. After a storage failure (74) the restarted container stays
+  # idle and unhealthy: check the disk, then run 'docker compose restart NODE'.
+  CHRONIK_STORAGE_FAILURE_MARKER: /tmp/storage-failure
+  # Memory budget of each node.
   CHRONIK_MEMORY: 1GiB
 
 services:

@@ -1,7 +1,18 @@
 # A cluster of three: kubectl apply -f kubernetes.yaml
 #
-# Clients connect to chronik:9092, in other namespaces to chronik.NAMESPACE:9092. Set the image's address, the class
-# and size of the volumes, and memory as you have it; --memory is three quarters of the limit.
+# Clients connect to chronik:9092, from other namespaces to chronik.NAMESPACE:9092. Set the image's registry and
+# version, the class and size of the volumes, and the memory; --memory is three quarters of the limit.
+#
+# OpenShift assigns the volume's group itself and rejects another one:
+#
+#   sed '/fsGroup:/d' kubernetes.yaml | oc apply -f -
+#
+# To upgrade, change the image's version. The rollout waits for each replaced pod to catch up, but
+# it stops the first one whatever the state of the others, so check before:
+#
+#   kubectl exec chronik-0 -- chronik cluster can-stop chronik-2 --wait 1h &&
+#     kubectl set image statefulset/chronik chronik=REGISTRY/chronik:NEW
+#   kubectl rollout status statefulset/chronik
 apiVersion: v1
 kind: Service
 metadata:
@@ -12,7 +23,8 @@ spec:
   ports:
     - { name: kafka, port: 9092 }
 ---
-# Gives each node a name of its own, from before it is ready: nodes find each other by them.
+# Gives each pod a DNS name, also while it is not ready: nodes must find each other to become ready,
+# and clients are sent to a node that serves while it is still catching up.
 apiVersion: v1
 kind: Service
 metadata:
@@ -35,10 +47,13 @@ metadata:
   name: chronik
 spec:
   maxUnavailable: 1
+  # A pod that is not ready may be evicted only while all others are ready. AlwaysAllow would evict
+  # a voter that a quorum depends on, or the last pod with the data after a loss of quorum.
+  unhealthyPodEvictionPolicy: IfHealthyBudget
   selector: { matchLabels: { app.kubernetes.io/name: chronik } }
 ---
-# Nodes speak to each other, and who reaches the admin address may change the cluster: let in
-# monitoring by the label below.
+# The admin API can change the cluster, so it admits only pods labeled chronik-admin=true: in this
+# namespace, and in namespaces that have the same label, such as the one of Prometheus.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -49,7 +64,10 @@ spec:
   ingress:
     - ports: [{ port: 9092 }]
     - from: [{ podSelector: { matchLabels: { app.kubernetes.io/name: chronik } } }]
-    - from: [{ podSelector: { matchLabels: { chronik-admin: "true" } } }]
+    - from:
+        - podSelector: { matchLabels: { chronik-admin: "true" } }
+        - namespaceSelector: { matchLabels: { chronik-admin: "true" } }
+          podSelector: { matchLabels: { chronik-admin: "true" } }
       ports: [{ port: 9644 }]
 ---
 apiVersion: apps/v1
@@ -60,8 +78,10 @@ metadata:
 spec:
   replicas: 3
   serviceName: chronik-nodes
-  # Together: the first node is ready once it has met the others.
+  # No pod becomes ready alone, so they must start together.
   podManagementPolicy: Parallel
+  # Gives clients time to reconnect before the next pod is stopped.
+  minReadySeconds: 10
   selector: { matchLabels: { app.kubernetes.io/name: chronik } }
   template:
     metadata:
@@ -69,12 +89,11 @@ spec:
     spec:
       # Kubernetes' own variables for a service of this name would look like settings.
       enableServiceLinks: false
-      # Longer than the time that a node takes to stop in good order.
+      # Longer than a graceful shutdown (--shutdown-timeout).
       terminationGracePeriodSeconds: 30
       securityContext:
+        # The user is the image's, 65532, unless the platform assigns one.
         runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
@@ -91,11 +110,15 @@ spec:
           labelSelector: { matchLabels: { app.kubernetes.io/name: chronik } }
       containers:
         - name: chronik
-          image: chronik:latest
+          # A fixed version: only a change of this line starts a rollout.
+          image: chronik:VERSION
           imagePullPolicy: IfNotPresent
           env:
             - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
             - { name: CHRONIK_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: CHRONIK_CLUSTER_NAME, value: "$(NAMESPACE)" }
+            # Kubernetes 1.35 and later copy the zone from the machine to the pod. Without the label there is no rack.
+            - { name: CHRONIK_RACK, valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } } }
             - { name: CHRONIK_EXPECT, value: "3" }
             - { name: CHRONIK_JOIN, value: "chronik-0.chronik-nodes:9193,chronik-1.chronik-nodes:9193,chronik-2.chronik-nodes:9193" }
             - { name: CHRONIK_ADVERTISE_KAFKA_ADDR, value: "$(CHRONIK_NAME).chronik-nodes.$(NAMESPACE).svc:9092" }
@@ -108,9 +131,13 @@ spec:
             - { name: gossip, containerPort: 9193 }
             - { name: gossip-udp, containerPort: 9193, protocol: UDP }
             - { name: admin, containerPort: 9644 }
+          # Ready means caught up and voting: rollouts and the disruption budget then take the next pod.
           readinessProbe:
             httpGet: { path: /ready, port: admin }
             periodSeconds: 5
+            timeoutSeconds: 5
+            # 10 s as well: some Kubernetes versions ignore minReadySeconds under the Parallel policy.
+            successThreshold: 3
           livenessProbe:
             httpGet: { path: /health, port: admin }
             initialDelaySeconds: 30

@@ -1,6 +1,7 @@
 # Settings of this machine's Chronik node. Each flag of 'chronik start' is a key here;
 # 'chronik start --config /etc/chronik/chronik.yaml --check' tells what comes of them.
-# To use them: systemctl restart chronik
+# To apply them: systemctl restart chronik. In a cluster, on one node after the other:
+#   chronik cluster can-stop --wait 1h && systemctl restart chronik && chronik doctor ready --wait 1h
 
 data-dir: /var/lib/chronik
 

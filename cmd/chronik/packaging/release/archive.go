@@ -3,6 +3,7 @@ package main
 import (
 	"archive/tar"
 	"archive/zip"
+	"bytes"
 	"compress/gzip"
 	"errors"
 	"fmt"
@@ -18,14 +19,18 @@ import (
 // themselves: a zip for Windows, else a compressed tar.
 func (r *release) archive(program, goos, arch string) error {
 	name := fmt.Sprintf("chronik_%s_%s_%s", r.version, goos, arch)
+	manifest, err := r.kubernetesManifest(filepath.Dir(program))
+	if err != nil {
+		return err
+	}
 	files := []file{
 		{program, programName(goos), 0o755, 0},
 		{filepath.Join(repository, "README.md"), "README.md", 0o644, 0},
 		{filepath.Join(repository, "LICENSE"), "LICENSE", 0o644, 0},
 		{"compose.yaml", "compose.yaml", 0o644, 0},
-		{"kubernetes.yaml", "kubernetes.yaml", 0o644, 0},
+		{manifest, "kubernetes.yaml", 0o644, 0},
 	}
-	err := fs.WalkDir(os.DirFS(r.shared), ".", func(p string, d fs.DirEntry, err error) error {
+	err = fs.WalkDir(os.DirFS(r.shared), ".", func(p string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {
 			files = append(files, file{filepath.Join(r.shared, p), p, 0o644, 0})
 		}
@@ -41,6 +46,17 @@ func (r *release) archive(program, goos, arch string) error {
 		packed := gzip.NewWriter(w)
 		return errors.Join(writeTar(packed, name, files, r.date), packed.Close())
 	})
+}
+
+// kubernetesManifest writes kubernetes.yaml with this release's image tag into dir, and returns
+// its path.
+func (r *release) kubernetesManifest(dir string) (string, error) {
+	template, err := os.ReadFile("kubernetes.yaml")
+	if err != nil {
+		return "", err
+	}
+	manifest := filepath.Join(dir, "kubernetes.yaml")
+	return manifest, os.WriteFile(manifest, bytes.ReplaceAll(template, []byte("chronik:VERSION"), []byte("chronik:"+r.version)), 0o644)
 }
 
 // create writes a file of the release.
@@ -60,7 +76,7 @@ type file struct {
 	from string // empty: a directory
 	to   string
 	mode int64
-	user int // its owner and group, by number
+	user int // its owner, by number; the group is always 0
 }
 
 // writeTar writes files below dir. Nothing in it depends on when and by whom it is written.
@@ -68,7 +84,7 @@ func writeTar(out io.Writer, dir string, files []file, date time.Time) error {
 	w := tar.NewWriter(out)
 	for _, f := range files {
 		header := &tar.Header{
-			Name: path.Join(dir, f.to), Mode: f.mode, ModTime: date, Typeflag: tar.TypeReg, Uid: f.user, Gid: f.user,
+			Name: path.Join(dir, f.to), Mode: f.mode, ModTime: date, Typeflag: tar.TypeReg, Uid: f.user,
 		}
 		var content []byte
 		if f.from == "" {

@@ -209,6 +209,16 @@ func (c *container) chronik(t *testing.T, bootstrap, in string, args ...string) 
 	return string(out)
 }
 
+// Goal: the image runs as OpenShift runs it, under an arbitrary user in group 0, and its health
+// check follows the admin API to another port.
+func TestImageWithAnotherUserAndAdminPort(t *testing.T) {
+	e := newEngine(t)
+	e.run.User = "1000660000:0"
+	c := e.create(t, "chronik", []string{"CHRONIK_ADMIN_ADDR=0.0.0.0:9700"})
+	e.start(t, c)
+	e.awaitHealthy(t, c)
+}
+
 // Goal: the image runs a node without any setting, for clients on the same machine.
 func TestImage(t *testing.T) {
 	e := newEngine(t)
@@ -232,6 +242,8 @@ func TestCompose(t *testing.T) {
 	for _, name := range project.ServiceNames() {
 		service := project.Services[name]
 		require.Equal(t, "chronik:latest", service.Image)
+		require.Equal(t, "unless-stopped", service.Restart)
+		require.Equal(t, project.Name, *service.Environment["CHRONIK_CLUSTER_NAME"])
 		require.Equal(t, []string{"/var/lib/chronik"}, []string{service.Volumes[0].Target})
 		require.Contains(t, e.run.Volumes, service.Volumes[0].Target)
 		var env []string
@@ -275,15 +287,20 @@ func TestKubernetes(t *testing.T) {
 		if s, ok := object.(*core.Service); ok {
 			services[s.Name] = true
 			require.Equal(t, s.Spec.Selector, s.Labels)
+			require.Equal(t, s.Spec.ClusterIP == core.ClusterIPNone, s.Spec.PublishNotReadyAddresses, "pods have names before they are ready")
 		}
 	}
 	require.True(t, services[set.Spec.ServiceName])
 	require.Equal(t, set.Spec.Selector.MatchLabels, set.Spec.Template.Labels)
 	spec := set.Spec.Template.Spec.Containers[0]
 	require.Equal(t, set.Spec.VolumeClaimTemplates[0].Name, spec.VolumeMounts[0].Name)
+	require.Equal(t, "chronik:VERSION", spec.Image, "a release fills in its version")
+	require.Nil(t, set.Spec.Template.Spec.SecurityContext.RunAsUser, "OpenShift assigns the user")
+	require.GreaterOrEqual(t, set.Spec.MinReadySeconds, int32(10))
+	require.GreaterOrEqual(t, (spec.ReadinessProbe.SuccessThreshold-1)*spec.ReadinessProbe.PeriodSeconds, set.Spec.MinReadySeconds)
 
 	e := newEngine(t)
-	require.Equal(t, e.run.User, fmt.Sprintf("%d:%d", *set.Spec.Template.Spec.SecurityContext.RunAsUser, *set.Spec.Template.Spec.SecurityContext.RunAsGroup))
+	require.Regexp(t, `^\d+:\d+$`, e.run.User, "runAsNonRoot needs a numeric user")
 	require.Contains(t, e.run.Volumes, spec.VolumeMounts[0].MountPath)
 	var all []*container
 	for i := range *set.Spec.Replicas {
@@ -309,6 +326,7 @@ func TestKubernetes(t *testing.T) {
 			return nil
 		})
 	}
+	all[0].chronik(t, "", "", "cluster", "can-stop", "chronik-2", "--wait=1m", "--admin=chronik-0.chronik-nodes")
 	client := "chronik-0.chronik-nodes.default.svc:9092"
 	all[0].chronik(t, client, "hello\n", "produce", "greetings")
 	require.Equal(t, "hello\n", all[0].chronik(t, client, "", "consume", "greetings", "--until-end"))

@@ -43,7 +43,9 @@ func imageConfig() v1.Config {
 		Volumes:      map[string]struct{}{imageData: {}},
 		ExposedPorts: map[string]struct{}{"9092/tcp": {}, "9192/tcp": {}, "9193/tcp": {}, "9193/udp": {}, "9644/tcp": {}},
 		Healthcheck: &v1.HealthConfig{
-			Test: []string{"CMD", "/usr/bin/chronik", "doctor", "ready"}, Interval: 10 * time.Second, Timeout: 5 * time.Second, StartPeriod: time.Minute,
+			// The command finds the node by CHRONIK_ADMIN_ADDR. The start period ends at the first
+			// success; it is long so that a node is not called unhealthy while it catches up.
+			Test: []string{"CMD", "/usr/bin/chronik", "doctor", "ready"}, Interval: 10 * time.Second, Timeout: 5 * time.Second, StartPeriod: time.Hour,
 		},
 	}
 }
@@ -101,7 +103,8 @@ func (r *release) newImage(program, arch string) (v1.Image, error) {
 		}
 		files = append(files, file{path, "etc/" + name, 0o644, 0})
 	}
-	files = append(files, file{"", "tmp", 0o1777, 0}, file{"", "var", 0o755, 0}, file{"", "var/lib", 0o755, 0}, file{"", imageData[1:], 0o750, imageUser})
+	// OpenShift runs containers as an arbitrary user in group 0, which must be able to write the data.
+	files = append(files, file{"", "tmp", 0o1777, 0}, file{"", "var", 0o755, 0}, file{"", "var/lib", 0o755, 0}, file{"", imageData[1:], 0o770, imageUser})
 	var content bytes.Buffer
 	if err := writeTar(&content, "", files, r.date); err != nil {
 		return nil, err

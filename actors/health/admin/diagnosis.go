@@ -37,6 +37,7 @@ const (
 	KindCreditLeak      = "credit-leak"         // credits are held by no request
 	KindWrongClock      = "wrong-clock"         // the machine's clock was set, or never
 	KindUnderReplicated = "under-replicated"    // fewer replicas in sync than there should be
+	KindRackQuorum      = "rack-quorum"         // shards would lose their quorum with one rack
 	KindHotMailbox      = "hot-mailbox"         // an actor gets more than it can handle
 	KindHangingTxn      = "hanging-transaction" // a transaction does not end
 	KindStuckCompaction = "stuck-compaction"    // a partition's compaction is due and makes no progress

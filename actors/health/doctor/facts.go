@@ -33,6 +33,7 @@ type Facts struct {
 	// Members are the running members of the cluster, this node included.
 	Members []Member
 	Memory  Memory
+	Racks   Racks
 	// WithoutThem says how to go on if the majority of a shard never comes back.
 	WithoutThem string
 	// Unreached are the nodes to which this one has no link.

@@ -33,6 +33,7 @@ const (
 	linkFor       = 3 * time.Second
 	leaderlessFor = 5 * time.Second // several elections
 	replicasFor   = 10 * time.Second
+	racksFor      = 5 * time.Second // a replacement passes through an even number of voters
 	conflictFor   = 5 * time.Second // gossip shows a replaced node for a moment
 	slowFor       = 5 * time.Second
 	rebalanceFor  = time.Minute

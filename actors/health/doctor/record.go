@@ -45,7 +45,7 @@ func (r *Record) Examine(f *Facts) []admin.Finding {
 // order has causes before what they lead to.
 var order = []string{
 	admin.KindSilentNode, admin.KindMisconfigured, admin.KindCutLink, admin.KindFullDisk, admin.KindSlowDisk, admin.KindStuckActor, admin.KindDamaged, admin.KindWrongClock, admin.KindLeaderless,
-	admin.KindLostAppend, admin.KindLostRequest, admin.KindCreditLeak, admin.KindUnderReplicated, admin.KindHotMailbox, admin.KindHangingTxn, admin.KindStuckCompaction, admin.KindStalledGroup, admin.KindCertificate,
+	admin.KindLostAppend, admin.KindLostRequest, admin.KindCreditLeak, admin.KindUnderReplicated, admin.KindRackQuorum, admin.KindHotMailbox, admin.KindHangingTxn, admin.KindStuckCompaction, admin.KindStalledGroup, admin.KindCertificate,
 }
 
 // Kinds returns the kinds of findings that a node itself can have, causes first.
@@ -60,6 +60,9 @@ func sortFindings(f []admin.Finding) {
 	})
 }
 
+// clusterWide are the kinds of findings that several nodes report about the same subject.
+var clusterWide = []string{admin.KindMisconfigured, admin.KindLeaderless, admin.KindCutLink, admin.KindRackQuorum}
+
 // Merge returns the findings of several nodes, causes first. What several nodes find of a
 // shard without a leader or of a link is told once, and so is a node that is away.
 func Merge(all []*admin.Diagnosis) []admin.Finding {
@@ -67,7 +70,7 @@ func Merge(all []*admin.Diagnosis) []admin.Finding {
 	for _, d := range all {
 		for _, f := range d.Findings {
 			i := slices.IndexFunc(out, func(o admin.Finding) bool {
-				return (f.Kind == admin.KindMisconfigured || f.Kind == admin.KindLeaderless || f.Kind == admin.KindCutLink) && o.Kind == f.Kind && o.Subject == f.Subject
+				return slices.Contains(clusterWide, f.Kind) && o.Kind == f.Kind && o.Subject == f.Subject
 			})
 			if i < 0 {
 				out = append(out, f)

@@ -38,7 +38,7 @@ func Problems(c *admin.Cluster, image *metafsm.Image) []string {
 		f, b := members(s, image, unreached)
 		few, behind = append(few, f...), append(behind, b...)
 	}
-	out := slices.Concat(none, bad, away, few, behind)
+	out := slices.Concat(none, bad, away, few, behind, rackProblems(image))
 	if len(c.Nodes) == 2 {
 		out = append(out, "a cluster of two nodes tolerates the loss of none: a majority of two is both")
 	}
@@ -60,7 +60,7 @@ func Problems(c *admin.Cluster, image *metafsm.Image) []string {
 func wanting(image *metafsm.Image) (out []string) {
 	named := make(map[int32]bool)
 	for _, r := range placement.EvenReplicas(image) {
-		if !named[r.To] {
+		if !named[r.To] && !r.Spreads {
 			named[r.To] = true
 			out = append(out, fmt.Sprintf("node %d has fewer replicas than others: 'chronik cluster rebalance' gives it its share", r.To))
 		}

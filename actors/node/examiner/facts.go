@@ -24,7 +24,7 @@ func (x *Examiner) facts() *doctor.Facts {
 	}
 	x.more(f)
 	image, now := x.Image.Load(), x.System.Elapsed()
-	f.Members = x.members(image)
+	f.Members, f.Racks = x.members(image), doctor.RacksOf(image)
 	for _, s := range image.Shards() {
 		p, told := x.Progress(s.ID)
 		sh := doctor.Shard{Shard: x.shardStatus(image, s, p, told)}

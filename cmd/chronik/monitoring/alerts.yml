@@ -182,6 +182,13 @@ groups:
         annotations:
           summary: "the clock of {{ $labels.instance }} is wrong"
           description: "Nothing expires by it meanwhile. Put it right and have the machine follow a time server."
+      - alert: ChronikRackQuorum
+        expr: max(chronik_doctor_found{kind="rack-quorum"}) > 0
+        for: 30m
+        labels: {severity: yellow}
+        annotations:
+          summary: "shards would lose their quorum if one rack failed"
+          description: "'chronik doctor check' names them. Run 'chronik cluster rebalance'; the cluster needs at least three racks."
       - alert: ChronikBusyActor
         expr: chronik_doctor_found{kind="hot-mailbox"} > 0
         for: 5m

@@ -237,6 +237,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is being broken on purpose"
           description: "'chronik chaos clear' ends all faults."
+      - alert: ChronikMisconfigured
+        expr: chronik_doctor_found{kind="misconfigured"} > 0
+        labels: {severity: yellow}
+        annotations:
+          summary: "{{ $labels.instance }} reports conflicting settings"
+          description: "Nodes share an address or a name, cluster names differ, or --memory is above the limit. 'chronik doctor check' names the setting."
       - alert: ChronikCertificateExpires
         expr: chronik_doctor_found{kind="certificate"} > 0
         labels: {severity: yellow}

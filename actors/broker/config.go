@@ -123,6 +123,14 @@ type Config struct {
 	// GroupRebalanceDelay is how long the first rebalance of an empty consumer group waits
 	// for more members (group.initial.rebalance.delay.ms); negative for not at all. Default 3 s.
 	GroupRebalanceDelay time.Duration
+	// GroupMinSessionTimeout and GroupMaxSessionTimeout bound the session timeout that a group
+	// member may request (group.min.session.timeout.ms, group.max.session.timeout.ms).
+	// Defaults: 6 s, 30 minutes.
+	GroupMinSessionTimeout, GroupMaxSessionTimeout time.Duration
+	// OffsetsRetention is how long the committed offsets of a group without members are kept
+	// (offsets.retention.minutes), at least a minute. The node that coordinates a group
+	// decides, so all nodes need the same value. Default 7 days.
+	OffsetsRetention time.Duration
 	// DataShardsPerNode, see placement.Params. Default: one for each two cores that
 	// the process may use, 1 to 4: each shard's commits have an fsync of their own.
 	DataShardsPerNode int
@@ -300,7 +308,7 @@ func (c *Config) Validate() error {
 		}
 	}
 	_, err := c.authorizer()
-	errs = append(errs, c.validateClusterTLS(), c.AdminAccess.validate(), c.validateTLS(), c.validateName(), c.validateClusterName(), err)
+	errs = append(errs, c.validateClusterTLS(), c.AdminAccess.validate(), c.validateTLS(), c.validateName(), c.validateGroups(), c.validateClusterName(), err)
 	wrong(c.ReplicaSelector != SelectRackAware && c.ReplicaSelector != SelectLeader,
 		"replica-selector %q is neither %s nor %s", c.ReplicaSelector, SelectRackAware, SelectLeader)
 	wrong(c.Expect < 0 || c.Expect > maxFounders, "expect %d: a cluster is formed by 1 to %d nodes; more can join later", c.Expect, maxFounders)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"chronik/actors/serve/conn"
-	"chronik/cluster/groupfsm"
 )
 
 // brokerConfigs are the settings that DescribeConfigs reports as this node's, under
@@ -18,7 +17,7 @@ func (b *Broker) brokerConfigs() map[string]string {
 		listeners = append(listeners, l.Name+"://"+l.Addr)
 		advertised = append(advertised, l.Name+"://"+l.Advertise)
 	}
-	groups := b.groupConfig()
+	groups := b.cfg.groupConfig()
 	groups.EnsureDefaults()
 	superUsers := b.superUsers()
 	out := map[string]string{
@@ -59,11 +58,6 @@ func (b *Broker) brokerConfigs() map[string]string {
 		}
 	}
 	return out
-}
-
-// groupConfig are the settings of consumer groups.
-func (b *Broker) groupConfig() groupfsm.Config {
-	return groupfsm.Config{InitialRebalanceDelay: b.cfg.GroupRebalanceDelay}
 }
 
 // kafkaRequestMax is the longest request that Kafka takes, by default.

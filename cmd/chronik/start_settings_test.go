@@ -56,6 +56,7 @@ tail-bytes: 64MiB
 	require.Equal(t, settings{
 		dataDir: "flag", kafkaAddr: "file:1", adminAddr: "env:2", autoCreateTopics: false,
 		formTimeout: 5 * time.Minute, groupRebalanceDelay: 3 * time.Second,
+		groupMinSession: 6 * time.Second, groupMaxSession: 30 * time.Minute, offsetsRetention: 7 * 24 * time.Hour,
 		defaultPartitions: 5, offsetPartitions: 7, tailBytes: 64 << 20,
 		replicaSelector: "rack-aware", scrubInterval: 7 * 24 * time.Hour, checkpointInterval: time.Minute, shutdownTimeout: 3 * time.Second, replaceVoterAfter: 5 * time.Minute, logLevel: "info", logFormat: "auto",
 	}, s)
@@ -176,6 +177,7 @@ func TestSettingsReachTheNode(t *testing.T) {
 		"auto-create-topics": "false", "memory": "300MiB", "replica-selector": "leader", "log-level": "error", "log-format": "console",
 		"listeners": "A://127.0.0.1:7", "advertised-listeners": "A://host:7",
 		"listener-protocols":   "A:SSL",
+		"offsets-retention":    "60d",
 		"sasl-mechanisms":      "PLAIN",
 		"super-users":          "User:a",
 		tokenFlag:              (&invite.Token{Links: "127.0.0.1:7", Gossip: "127.0.0.1:8"}).Text(),

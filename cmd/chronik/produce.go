@@ -230,6 +230,9 @@ func (f *produceFlags) run(cmd *cobra.Command, topic string) error {
 	p := newProducer(c, newProgress(cmd.ErrOrStderr(), onTerminal(cmd.InOrStdin())), topic, f.acks != "0")
 	p.spread = spread
 	if f.txn.id != "" {
+		if err := requireTransactions(cmd.Context(), c); err != nil {
+			return err
+		}
 		p.txn, p.sum.Transactions, p.sum.Aborted = &f.txn, new(int64), new(int64)
 	}
 	if f.input == inputJSON {

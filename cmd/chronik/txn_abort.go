@@ -92,6 +92,9 @@ func (f *txnAbortFlags) run(cmd *cobra.Command, ids []string) error {
 		return err
 	}
 	defer c.Close()
+	if err := requireTransactions(ctx, c); err != nil {
+		return err
+	}
 	var done *abortedTxn
 	if len(ids) > 0 {
 		done, err = abortTxn(ctx, c, ids[0])

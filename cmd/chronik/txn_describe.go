@@ -44,7 +44,7 @@ only the partitions are shown that do not know it yet.
   chronik txn describe billing-1 --json | jq -r .since`,
 		Args: oneArg("transactional id"),
 		RunE: func(cmd *cobra.Command, ids []string) error {
-			return f.withAdmin(cmd, func(ctx context.Context, a *kadm.Client) error {
+			return f.withTransactions(cmd, func(ctx context.Context, a *kadm.Client) error {
 				t, err := describeTxn(ctx, a, ids[0])
 				if err != nil {
 					return err

@@ -31,7 +31,7 @@ since (null if no transaction is open) and partitions (topic, partitions).`,
   chronik txn list --json | jq -r '.[] | select(.state == "Ongoing") | .transactional_id'`,
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return f.withAdmin(cmd, func(ctx context.Context, a *kadm.Client) error { return f.run(ctx, cmd, a) })
+			return f.withTransactions(cmd, func(ctx context.Context, a *kadm.Client) error { return f.run(ctx, cmd, a) })
 		},
 	}
 	f.add(cmd, "print the transactional ids as JSON")

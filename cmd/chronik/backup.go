@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
@@ -25,20 +26,22 @@ type backupFlags struct {
 func newBackup() *cobra.Command {
 	var f backupFlags
 	cmd := &cobra.Command{
-		Use: "backup DIR", Short: "Copy topics and groups of a running cluster into a directory", GroupID: groupClient,
-		Long: `Copy all topics of a running cluster, or chosen ones, into a directory, with
-their configurations and with what consumer groups have committed for them.
-Clients carry on meanwhile. 'chronik restore DIR' brings a copy back, into this
-cluster or another one.
+		Use: "backup DIR", Short: "Back up the topics and groups of a running cluster to a directory", GroupID: groupClient,
+		Long: `Back up all topics of a running cluster, or chosen ones, to a directory, with
+their configurations and the offsets that consumer groups have committed. Clients
+keep running. 'chronik restore DIR' restores a backup to this or another cluster.
 
-Each run adds a copy to those that DIR has, and takes only records that none of
-them has; compacted topics are copied anew. One that is broken off leaves the
-earlier copies as they are, and the next run goes on from where it was.
+A backup holds every retained record that was acknowledged, and every transaction
+that was committed, before the command started. It holds no record of an open or
+aborted transaction, and no group offset that is ahead of its records. Open
+transactions do not delay it. Internal topics are left out.
 
-A copy has each partition up to the end that it had when the run began, and no
-group's offset beyond that. Topics that only the cluster itself writes to are
-left out. A copy of all topics also has the cluster's rules and users, for who may
-see them. What it keeps of passwords is sealed: the cluster's bundle opens it.
+Each run adds a backup to DIR and copies only new records; compacted topics are
+copied in full. An interrupted run leaves earlier backups intact, and the next
+run resumes it.
+
+A backup of all topics also holds the ACLs and users, if you may describe them.
+Credentials are encrypted with the cluster's bundle.
 
 --json prints an object with name, topics, partitions, groups, records, bytes,
 new_bytes, removed, users and rules.`,
@@ -120,8 +123,8 @@ func (f *backupFlags) run(cmd *cobra.Command, dir string) (err error) {
 		return err
 	}
 	defer store.Close() //nolint:errcheck // it only lets others write
-	c := &copier{partitions: newPartitions(client, cmd.ErrOrStderr()), store: store}
-	if err := c.run(ctx, f.topics); err != nil {
+	c := &copier{partitions: newPartitions(client, cmd.ErrOrStderr()), store: store, only: f.topics}
+	if err := c.run(ctx); err != nil {
 		switch {
 		case ctx.Err() != nil:
 			return errInterrupted
@@ -135,7 +138,12 @@ func (f *backupFlags) run(cmd *cobra.Command, dir string) (err error) {
 		return fmt.Errorf("the copy is whole, but what is not needed any more could not be removed: %w", err)
 	}
 	s := summaryOf(c.name, c.copy)
-	s.NewBytes, s.Removed = c.bytes.Load(), removed
+	s.Removed = removed
+	for file := range c.copy.Files() {
+		if strings.HasPrefix(file.Path, c.name) {
+			s.NewBytes += file.Bytes
+		}
+	}
 	if f.json {
 		return printJSON(cmd.OutOrStdout(), s)
 	}

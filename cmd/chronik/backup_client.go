@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/actors/runtime"
 )
 
 const (
@@ -62,66 +65,131 @@ func (p *partitions) ask(ctx context.Context, topic string, partition int32, req
 	return p.client.Broker(int(d.Leader)).Request(ctx, request(t.ID))
 }
 
-// persist repeats what fails in a way that may pass, such as while a leader is elected, and asks
-// anew who leads.
-func (p *partitions) persist(ctx context.Context, topic string, partition int32, try func(context.Context) error) error {
+// finalError marks an error that [persist] does not retry.
+type finalError struct{ error }
+
+func (e finalError) Unwrap() error { return e.error }
+
+// persist retries temporary failures, such as during an election, for up to copyPatience.
+func persist(ctx context.Context, try func() error) error {
 	for began := time.Now(); ; {
-		err := try(ctx)
+		err := try()
 		if err == nil || ctx.Err() != nil {
 			return errors.Join(err, ctx.Err())
 		}
-		var code *kerr.Error
-		if errors.As(err, &code) && !code.Retriable || time.Since(began) > copyPatience {
-			return fmt.Errorf("partition %d of topic %q: %w", partition, topic, kafkaError(err, ""))
+		_, final := errors.AsType[finalError](err)
+		_, restart := errors.AsType[*restartError](err)
+		code, coded := errors.AsType[*kerr.Error](err)
+		if final || restart || coded && !code.Retriable || time.Since(began) > copyPatience {
+			return err
 		}
-		p.mu.Lock()
-		delete(p.topics, topic)
-		p.mu.Unlock()
-		select {
-		case <-time.After(reachPause):
-		case <-ctx.Done():
+		if err := runtime.Sleep(ctx, reachPause); err != nil {
+			return err
 		}
 	}
 }
 
-// fetch returns records of a partition from an offset on, at least one batch unless retention has
-// removed it.
-func (p *partitions) fetch(ctx context.Context, topic string, partition int32, at int64, most int32) (got kmsg.FetchResponseTopicPartition, err error) {
-	err = p.persist(ctx, topic, partition, func(ctx context.Context) error {
-		answer, err := p.ask(ctx, topic, partition, func(id [16]byte) kmsg.Request {
-			from := kmsg.NewFetchRequestTopicPartition()
-			from.Partition, from.FetchOffset, from.PartitionMaxBytes = partition, at, most
-			t := kmsg.NewFetchRequestTopic()
-			t.Topic, t.TopicID, t.Partitions = topic, id, []kmsg.FetchRequestTopicPartition{from}
-			req := kmsg.NewPtrFetchRequest()
-			req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.IsolationLevel = 500, 1, most, 1
-			req.SessionEpoch, req.Topics = -1, []kmsg.FetchRequestTopic{t}
-			return req
-		})
+// persist is [persist] for a request to the leader of a partition, which it looks up after each failure.
+func (p *partitions) persist(ctx context.Context, topic string, partition int32, try func(context.Context) error) error {
+	err := persist(ctx, func() error {
+		err := try(ctx)
 		if err != nil {
-			return err
-		}
-		r := answer.(*kmsg.FetchResponse)
-		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return err
-		}
-		if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-			return errNoAnswer
-		}
-		got = r.Topics[0].Partitions[0]
-		err = kerr.ErrorForCode(got.ErrorCode)
-		switch {
-		case errors.Is(err, kerr.OffsetOutOfRange) && got.LogStartOffset > at:
-			return nil
-		case err == nil && len(got.RecordBatches) == 0:
-			return errNoAnswer
+			p.mu.Lock()
+			delete(p.topics, topic)
+			p.mu.Unlock()
 		}
 		return err
 	})
-	return got, err
+	if _, restart := errors.AsType[*restartError](err); err == nil || restart || ctx.Err() != nil {
+		return err
+	}
+	return partitionError(partitionKey{topic, partition}, err)
 }
 
-var errNoAnswer = errors.New("the broker's answer has no records")
+func partitionError(key partitionKey, err error) error {
+	return fmt.Errorf("partition %d of topic %q: %w", key.partition, key.topic, kafkaError(err, ""))
+}
+
+// metadata returns the current metadata of topics, or of all topics. It bypasses the client's cache.
+func (p *partitions) metadata(ctx context.Context, topics ...string) (*kmsg.MetadataResponse, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(topics))) {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	return req.RequestWith(ctx, p.client)
+}
+
+// isDeleted reports whether the cluster confirms that it has no topic with a name and an ID.
+func (p *partitions) isDeleted(ctx context.Context, name, id string) bool {
+	meta, err := p.metadata(ctx, name)
+	if err != nil || len(meta.Topics) != 1 {
+		return false
+	}
+	t := &meta.Topics[0]
+	return t.ErrorCode == kerr.UnknownTopicOrPartition.Code || t.ErrorCode == 0 && topicID(t.TopicID) != id
+}
+
+// fetcher returns a function that fetches from the leader of a partition. With an id it reads only
+// the topic of that ID.
+func (p *partitions) fetcher(key partitionKey, id string, compacted bool) fetchFunc {
+	return func(ctx context.Context, offset int64, maxBytes int32, isolation int8) (got kmsg.FetchResponseTopicPartition, err error) {
+		err = p.persist(ctx, key.topic, key.partition, func(ctx context.Context) error {
+			replaced := false
+			answer, err := p.ask(ctx, key.topic, key.partition, func(current [16]byte) kmsg.Request {
+				replaced = id != "" && topicID(current) != id
+				return fetchRequest(key, current, offset, maxBytes, isolation)
+			})
+			if err == nil {
+				got, err = fetchedPartition(answer.(*kmsg.FetchResponse))
+			}
+			switch {
+			case replaced || err != nil && id != "" && p.isDeleted(ctx, key.topic, id):
+				return &restartError{fmt.Errorf("topic %q was deleted during the backup", key.topic)}
+			case errors.Is(err, kerr.OffsetOutOfRange):
+				starts, lerr := p.listOffsets(ctx, []partitionKey{key}, earliestOffset, fetchUncommitted)
+				if got.LogStartOffset = starts[key]; lerr != nil || got.LogStartOffset > offset {
+					return lerr
+				}
+			case err == nil && len(got.RecordBatches) == 0 && (!compacted || readLimit(&got, isolation) <= offset):
+				return errNoAnswer
+			}
+			return err
+		})
+		return got, err
+	}
+}
+
+func fetchRequest(key partitionKey, id [16]byte, offset int64, maxBytes int32, isolation int8) kmsg.Request {
+	from := kmsg.NewFetchRequestTopicPartition()
+	from.Partition, from.FetchOffset, from.PartitionMaxBytes = key.partition, offset, maxBytes
+	t := kmsg.NewFetchRequestTopic()
+	t.Topic, t.TopicID, t.Partitions = key.topic, id, []kmsg.FetchRequestTopicPartition{from}
+	req := kmsg.NewPtrFetchRequest()
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.IsolationLevel = 500, 1, maxBytes, isolation
+	req.SessionEpoch, req.Topics = -1, []kmsg.FetchRequestTopic{t}
+	return req
+}
+
+func fetchedPartition(r *kmsg.FetchResponse) (got kmsg.FetchResponseTopicPartition, err error) {
+	if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+		return got, err
+	}
+	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
+		return got, errNoAnswer
+	}
+	got = r.Topics[0].Partitions[0]
+	return got, kerr.ErrorForCode(got.ErrorCode)
+}
+
+// readLimit returns the offset up to which a fetch could read.
+func readLimit(got *kmsg.FetchResponseTopicPartition, isolation int8) int64 {
+	if isolation == fetchCommitted {
+		return got.LastStableOffset
+	}
+	return got.HighWatermark
+}
+
+var errNoAnswer = errors.New("the broker's response has no records")
 
 // eachOf does jobs side by side, and ends all with the first that fails.
 func eachOf[T any](ctx context.Context, jobs []T, do func(context.Context, T) error) error {
@@ -169,7 +237,7 @@ func (c *copied) report(out io.Writer) (end func()) {
 				return
 			}
 			n, bytes := c.offsets.Load(), c.bytes.Load()
-			fmt.Fprintf(out, "%d %% of %s, %s, %s a second\n", n*100/max(c.all, 1), count(c.all, "record"), bytesText(bytes),
+			fmt.Fprintf(out, "%d %% of %s, %s, %s a second\n", min(n*100/max(c.all, 1), 100), count(c.all, "record"), bytesText(bytes),
 				bytesText((bytes-last)/int64(copyReport/time.Second)))
 			last = bytes
 		}

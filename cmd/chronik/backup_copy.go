@@ -9,50 +9,47 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/runtime"
 	"chronik/cmd/chronik/archive"
-	"chronik/protocol/batch"
 )
 
-const (
-	// copyFileBytes is the size at which the next file of a partition begins: what a run that is
-	// killed has to copy again.
-	copyFileBytes = 256 << 20
-	// copyFetchBytes is what a partition's leader is asked for at once.
-	copyFetchBytes = 8 << 20
-)
+// restartError makes a backup list the topics again and find a new cut. What was copied is kept.
+type restartError struct{ cause error }
 
-// copier makes one copy.
+func (e *restartError) Error() string { return e.cause.Error() }
+func (e *restartError) Unwrap() error { return e.cause }
+
+// copier makes one backup.
+//
+// It first copies each partition up to its last stable offset, which takes most of the time. Then it
+// reads the group offsets, finds a [cut], and copies the remainder. In this order the cut includes all
+// output of the input that groups have consumed, and compaction has little time to pass the cut.
 type copier struct {
 	*partitions
 	store *archive.Archive
-	copied
+	only  []string // topics; all if empty
 
-	name string // of the copy
+	name   string // of the backup
+	former *archive.Copy
+	jobs   []*job // one for each partition, in the order of copy.Topics
+
 	mu   sync.Mutex
 	copy *archive.Copy // guarded by mu while partitions are copied
-	last time.Time     // when it was noted
+	last time.Time     // when the unfinished manifest was saved
 }
 
-// run copies topics. What groups have committed is read first, and the partitions' ends after
-// that: nobody commits what is not there yet.
-func (c *copier) run(ctx context.Context, only []string) error {
-	former, err := c.store.Former()
-	if err != nil {
+func (c *copier) run(ctx context.Context) (err error) {
+	if c.former, err = c.store.Former(); err != nil {
 		return err
 	}
 	c.copy = &archive.Copy{Began: time.Now().UTC().Truncate(time.Second)}
-	groups, err := c.groups(ctx)
-	if err != nil {
+	if err := c.findTopics(ctx); err != nil {
 		return err
 	}
-	if err := c.find(ctx, only); err != nil {
-		return err
-	}
-	if len(only) == 0 {
+	if len(c.only) == 0 {
 		if err := c.secure(ctx); err != nil {
 			return err
 		}
@@ -60,57 +57,122 @@ func (c *copier) run(ctx context.Context, only []string) error {
 	if c.name, err = c.store.Begin(c.copy.Began); err != nil {
 		return err
 	}
-	var jobs []job
-	for i := range c.copy.Topics {
-		t := &c.copy.Topics[i]
-		for p := range t.Partitions {
-			jobs = append(jobs, job{t, int32(p), formerFiles(former, t, p)})
-			c.all += t.Partitions[p].End - t.Partitions[p].Start
+	for attempt := 1; ; attempt++ {
+		err = c.attempt(ctx)
+		if _, restart := errors.AsType[*restartError](err); !restart || attempt == copyAttempts {
+			break
+		}
+		if err = runtime.Sleep(ctx, reachPause); err == nil {
+			err = c.findTopics(ctx)
+		}
+		if err != nil {
+			break
 		}
 	}
-	end := c.report(c.notes)
-	err = eachOf(ctx, jobs, c.take)
-	end()
 	if err != nil {
 		return errors.Join(err, c.store.Note(c.name, c.copy))
 	}
-	c.copy.Groups = c.within(groups)
 	c.copy.Ended = time.Now().UTC().Truncate(time.Second)
 	return c.store.Finish(c.name, c.copy)
 }
 
-// job is a partition to copy, with the files of it that are there already.
-type job struct {
-	topic     *archive.Topic
-	partition int32
-	former    []archive.File
-}
-
-// formerFiles returns what earlier copies have of a partition. Log compaction may have removed
-// records since then, with what said that older ones are void: they would come back.
-func formerFiles(former *archive.Copy, t *archive.Topic, partition int) []archive.File {
-	if former == nil || t.Compacted {
-		return nil
+func (c *copier) attempt(ctx context.Context) error {
+	if err := c.copyStable(ctx); err != nil {
+		return err
 	}
-	for _, f := range former.Topics {
-		if f.Name == t.Name && f.ID == t.ID && !f.Compacted && partition < len(f.Partitions) {
-			return f.Partitions[partition].Files
+	cutter := newCutter(c, c.notes)
+	if err := cutter.awaitCommits(ctx); err != nil { // Their group offsets are pending until then.
+		return err
+	}
+	var groups []archive.Group
+	if err := persist(ctx, func() (err error) { groups, err = c.groups(ctx); return err }); err != nil {
+		return err
+	}
+	if err := c.findTopics(ctx); err != nil { // Transactions may have written to new partitions.
+		return err
+	}
+	starts, err := c.offsetsOfAll(ctx, earliestOffset, fetchUncommitted)
+	if err != nil {
+		return err
+	}
+	found, err := cutter.find(ctx)
+	if err != nil {
+		return err
+	}
+	err = c.each(ctx, found.ends, func(ctx context.Context, j *job) error {
+		if j.next == j.start {
+			j.advance(starts[j.key])
+		}
+		return j.copyRest(ctx, found)
+	})
+	if err != nil {
+		return err
+	}
+	for _, t := range c.copy.Topics {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			p.End = max(p.End, found.ends[partitionKey{t.Name, int32(i)}])
 		}
 	}
+	c.copy.Groups = c.within(groups)
 	return nil
 }
 
-// groups returns all groups with what they have committed.
+// copyStable copies all partitions up to their last stable offsets.
+func (c *copier) copyStable(ctx context.Context) error {
+	stable, err := c.offsetsOfAll(ctx, latestOffset, fetchCommitted)
+	if err != nil {
+		return err
+	}
+	starts, err := c.offsetsOfAll(ctx, earliestOffset, fetchUncommitted)
+	if err != nil {
+		return err
+	}
+	for _, j := range c.jobs {
+		j.advance(starts[j.key])
+	}
+	return c.each(ctx, stable, func(ctx context.Context, j *job) error { return j.copyStable(ctx, stable[j.key]) })
+}
+
+// each runs do for all jobs, those of compacted topics first, and reports the progress towards ends.
+func (c *copier) each(ctx context.Context, ends offsetMap, do func(context.Context, *job) error) error {
+	var progress copied
+	var compacted, others []*job
+	for _, j := range c.jobs {
+		j.backup, j.progress = c.name, &progress
+		progress.all += max(0, ends[j.key]-j.next)
+		if j.compacted {
+			compacted = append(compacted, j)
+		} else {
+			others = append(others, j)
+		}
+	}
+	defer progress.report(c.notes)()
+	return eachOf(ctx, append(compacted, others...), do)
+}
+
+// publish records the files of a job in the manifest.
+func (c *copier) publish(j *job, p *archive.Partition) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	*p = j.manifest()
+	if time.Since(c.last) > notePause {
+		c.last = time.Now()
+		c.store.Note(c.name, c.copy) //nolint:errcheck // It only saves time after a crash, and the next file finds a failing disk.
+	}
+}
+
+// groups returns all groups with their committed offsets.
 func (c *copier) groups(ctx context.Context) ([]archive.Group, error) {
-	listed, err := reach(ctx, func() (kadm.ListedGroups, error) { return c.admin.ListGroups(ctx) })
+	listed, err := c.admin.ListGroups(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("groups: %w", kafkaError(err, ""))
 	}
 	groups := []archive.Group{}
 	for _, name := range listed.Groups() {
-		offsets, err := reach(ctx, func() (kadm.OffsetResponses, error) { return c.admin.FetchOffsets(ctx, name) })
+		offsets, err := c.admin.FetchOffsets(ctx, name)
 		if errors.Is(err, kerr.GroupIDNotFound) {
-			continue // it went meanwhile
+			continue // It was deleted after the listing.
 		}
 		if err != nil {
 			return nil, groupError(name, err)
@@ -129,8 +191,7 @@ func (c *copier) groups(ctx context.Context) ([]archive.Group, error) {
 	return groups, nil
 }
 
-// within returns groups without what they have committed for other topics, and for records that the
-// copy does not have.
+// within limits the offsets of groups to the topics and the end offsets of the backup.
 func (c *copier) within(groups []archive.Group) []archive.Group {
 	topics := make(map[string]*archive.Topic)
 	for i := range c.copy.Topics {
@@ -152,43 +213,90 @@ func (c *copier) within(groups []archive.Group) []archive.Group {
 	return kept
 }
 
-// find fills the copy with the topics, their configurations, and where their partitions begin and end.
-func (c *copier) find(ctx context.Context, only []string) error {
-	meta, err := reach(ctx, func() (kadm.Metadata, error) { return c.admin.Metadata(ctx, only...) })
-	if err != nil {
-		return kafkaError(err, "")
+// findTopics lists the topics with their configurations and gives each partition a job. Partitions
+// that had one keep it.
+func (c *copier) findTopics(ctx context.Context) error {
+	var topics []archive.Topic
+	if err := persist(ctx, func() (err error) { topics, err = c.describeTopics(ctx); return err }); err != nil {
+		return err
 	}
-	c.copy.ClusterID = meta.Cluster
-	var names []string
-	for _, t := range meta.Topics.Sorted() {
-		if t.Err != nil {
-			return topicError(t.Topic, t.Err, "")
-		}
-		if !t.IsInternal {
-			names = append(names, t.Topic)
-		}
-	}
-	if len(names) == 0 {
+	if len(topics) == 0 {
 		return errors.New("there is no topic to copy")
 	}
+	before := make(map[partitionKey]*job, len(c.jobs))
+	for _, j := range c.jobs {
+		before[j.key] = j
+	}
+	first := c.jobs == nil
+	c.copy.Topics, c.jobs = topics, nil
+	for i := range topics {
+		t := &topics[i]
+		for index := range t.Partitions {
+			key, p := partitionKey{t.Name, int32(index)}, &t.Partitions[index]
+			j := before[key]
+			if j == nil || j.topicID != t.ID {
+				j = &job{key: key, topicID: t.ID, store: c.store, notes: c.notes}
+			}
+			if first {
+				j.inherit(formerFiles(c.former, t, index))
+			}
+			j.compacted, j.publish = t.Compacted, func() { c.publish(j, p) }
+			j.fetch = c.fetcher(key, t.ID, t.Compacted)
+			*p, c.jobs = j.manifest(), append(c.jobs, j)
+		}
+	}
+	return nil
+}
+
+// formerFiles returns the files of a partition in the previous backup. Compacted topics are copied
+// in full, so that their backups do not keep values that the cluster has removed.
+func formerFiles(former *archive.Copy, t *archive.Topic, partition int) []archive.File {
+	if former == nil || t.Compacted {
+		return nil
+	}
+	for _, f := range former.Topics {
+		if f.Name == t.Name && f.ID == t.ID && !f.Compacted && partition < len(f.Partitions) {
+			return f.Partitions[partition].Files
+		}
+	}
+	return nil
+}
+
+// describeTopics returns the topics to copy, sorted by name and with empty partitions.
+func (c *copier) describeTopics(ctx context.Context) (topics []archive.Topic, err error) {
+	meta, err := c.metadata(ctx, c.only...)
+	if err != nil {
+		return nil, kafkaError(err, "")
+	}
+	if meta.ClusterID != nil {
+		c.copy.ClusterID = *meta.ClusterID
+	}
+	var names []string
+	for _, t := range meta.Topics {
+		if t.Topic == nil || t.IsInternal {
+			continue
+		}
+		switch err := kerr.ErrorForCode(t.ErrorCode); {
+		case errors.Is(err, kerr.UnknownTopicOrPartition):
+			return nil, finalError{topicError(*t.Topic, err, "")}
+		case err != nil:
+			return nil, topicError(*t.Topic, err, "")
+		}
+		names = append(names, *t.Topic)
+		topics = append(topics, archive.Topic{
+			Name: *t.Topic, ID: topicID(t.TopicID), Configs: make(map[string]string), Partitions: make([]archive.Partition, len(t.Partitions)),
+		})
+	}
+	slices.SortFunc(topics, func(a, b archive.Topic) int { return strings.Compare(a.Name, b.Name) })
 	configs, err := c.admin.DescribeTopicConfigs(ctx, names...)
 	if err != nil {
-		return kafkaError(err, "")
+		return nil, kafkaError(err, "")
 	}
-	starts, err := c.admin.ListStartOffsets(ctx, names...)
-	if err != nil {
-		return kafkaError(err, "")
-	}
-	ends, err := c.admin.ListCommittedOffsets(ctx, names...)
-	if err != nil {
-		return kafkaError(err, "")
-	}
-	for _, name := range names {
-		d := meta.Topics[name]
-		t := archive.Topic{Name: name, ID: topicID(d.ID), Configs: make(map[string]string)}
-		described, err := configs.On(name, nil)
+	for i := range topics {
+		t := &topics[i]
+		described, err := configs.On(t.Name, nil)
 		if err = errors.Join(err, described.Err); err != nil {
-			return topicError(name, err, "")
+			return nil, topicError(t.Name, err, "")
 		}
 		for _, kv := range described.Configs {
 			if kv.Source == kmsg.ConfigSourceDynamicTopicConfig && kv.Value != nil {
@@ -196,165 +304,6 @@ func (c *copier) find(ctx context.Context, only []string) error {
 			}
 			t.Compacted = t.Compacted || kv.Key == "cleanup.policy" && strings.Contains(kv.MaybeValue(), "compact")
 		}
-		for p := range int32(len(d.Partitions)) {
-			start, err := listed(starts, name, p)
-			if err != nil {
-				return err
-			}
-			end, err := listed(ends, name, p)
-			if err != nil {
-				return err
-			}
-			t.Partitions = append(t.Partitions, archive.Partition{Start: start, End: max(start, end)})
-		}
-		c.copy.Topics = append(c.copy.Topics, t)
 	}
-	return nil
-}
-
-// take copies what there is not yet of a partition.
-func (c *copier) take(ctx context.Context, j job) error {
-	c.mu.Lock()
-	p := j.topic.Partitions[j.partition]
-	c.mu.Unlock()
-	files, err := c.reuse(ctx, j, p)
-	if err != nil {
-		return err
-	}
-	at := p.Start
-	if len(files) > 0 {
-		at = files[len(files)-1].To
-	}
-	c.offsets.Add(at - p.Start)
-	for c.add(j, files, false); at < p.End; {
-		file, next, err := c.takeFile(ctx, j, at, p.End)
-		if file.Bytes > 0 {
-			files = append(files, file)
-			c.add(j, files, true)
-		}
-		if err != nil {
-			return err
-		}
-		at = next
-	}
-	return nil
-}
-
-// add notes the files that a partition has.
-func (c *copier) add(j job, files []archive.File, news bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	p := &j.topic.Partitions[j.partition]
-	p.Files = slices.Clone(files)
-	if news {
-		p.End = max(p.End, files[len(files)-1].To)
-		if time.Since(c.last) > notePause {
-			c.last = time.Now()
-			c.store.Note(c.name, c.copy) //nolint:errcheck // it only saves time after a crash, and what ails the disk is found by the next file
-		}
-	}
-}
-
-// reuse returns those files of earlier copies that hold what the partition has today. A partition
-// whose last common batch is another one now has lost records since then, and is copied anew.
-func (c *copier) reuse(ctx context.Context, j job, p archive.Partition) ([]archive.File, error) {
-	files := slices.DeleteFunc(slices.Clone(j.former), func(f archive.File) bool { return f.To <= p.Start })
-	if len(files) == 0 {
-		return nil, nil
-	}
-	last := files[len(files)-1]
-	if last.To > p.End || last.Last < p.Start || !c.store.Has(files) {
-		return nil, nil
-	}
-	got, err := c.fetch(ctx, j.topic.Name, j.partition, last.Last, 1)
-	if err != nil {
-		return nil, err
-	}
-	b, _, err := batch.Next(got.RecordBatches)
-	if err != nil {
-		return nil, nil //nolint:nilerr // the offset is not there any more
-	}
-	same, err := c.store.Ends(last, b)
-	if err != nil || !same {
-		return nil, err
-	}
-	return files, nil
-}
-
-// takeFile copies records into one file and returns where the next one begins. What it has before it
-// fails is good.
-func (c *copier) takeFile(ctx context.Context, j job, at, end int64) (file archive.File, next int64, err error) {
-	w, err := c.store.Create(c.name, j.topic.Name, j.partition, at)
-	if err != nil {
-		return file, at, err
-	}
-	var filter aborted
-	for at < end && w.Size() < copyFileBytes && err == nil {
-		var got kmsg.FetchResponseTopicPartition
-		if got, err = c.fetch(ctx, j.topic.Name, j.partition, at, copyFetchBytes); err != nil {
-			break
-		}
-		filter.expect(got.AbortedTransactions)
-		for rest := got.RecordBatches; len(rest) > 0 && at < end && err == nil; {
-			var b batch.Batch
-			if b, rest, err = batch.Next(rest); err != nil {
-				if errors.Is(err, batch.ErrShort) {
-					err = nil // the next answer has it whole
-				}
-				break
-			}
-			if !b.VerifyCRC() {
-				err = fmt.Errorf("partition %d of topic %q: the broker sent a damaged batch at offset %d", j.partition, j.topic.Name, b.BaseOffset())
-				break
-			}
-			if b.NumRecords() > 0 && !filter.drops(b) {
-				if err = w.Append(b); err != nil {
-					return file, at, errors.Join(err, w.Abandon())
-				}
-				c.bytes.Add(int64(len(b)))
-			}
-			c.offsets.Add(b.NextOffset() - at)
-			at = b.NextOffset()
-		}
-		at = max(at, min(end, got.LogStartOffset)) // retention removes records meanwhile
-	}
-	file, _, ferr := w.Finish()
-	if ferr != nil {
-		return archive.File{}, at, errors.Join(err, ferr)
-	}
-	return file, at, err
-}
-
-// aborted leaves out what transactions wrote that were given up, and the marks of all others.
-type aborted struct {
-	waiting []kmsg.FetchResponseTopicPartitionAbortedTransaction // sorted by first offset
-	now     map[int64]bool                                       // producers
-	seen    map[[2]int64]bool
-}
-
-func (a *aborted) expect(txns []kmsg.FetchResponseTopicPartitionAbortedTransaction) {
-	for _, t := range txns {
-		if key := [2]int64{t.ProducerID, t.FirstOffset}; !a.seen[key] {
-			if a.seen == nil {
-				a.seen, a.now = make(map[[2]int64]bool), make(map[int64]bool)
-			}
-			a.seen[key] = true
-			a.waiting = append(a.waiting, t)
-		}
-	}
-}
-
-func (a *aborted) drops(b batch.Batch) bool {
-	a.waiting = slices.DeleteFunc(a.waiting, func(t kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
-		if t.FirstOffset > b.LastOffset() {
-			return false
-		}
-		a.now[t.ProducerID] = true
-		return true
-	})
-	if b.IsControl() {
-		delete(a.now, b.ProducerID())
-		return true
-	}
-	return b.IsTransactional() && a.now[b.ProducerID()]
+	return topics, nil
 }

@@ -29,6 +29,7 @@ type filling struct {
 	there    int64            // records that an earlier run has written
 	last     *batch.Record    // of them, nil if it has gone meanwhile
 	next     int64            // the next record's offset
+	written  int64            // bytes that this run has produced
 	sequence int32            // of the next batch
 	commits  []archive.Offset // of groups, by offset; Metadata is the group's name
 	builder  *batch.Builder
@@ -75,6 +76,7 @@ func (f *filling) run(ctx context.Context) error {
 	f.result.Lock()
 	defer f.result.Unlock()
 	f.records += f.next
+	f.retention[f.topic.Name].noteSize(f.written)
 	if f.next != p.End {
 		f.renumbered++
 	}
@@ -101,7 +103,7 @@ func (f *filling) findEnd(ctx context.Context) error {
 	if err != nil || f.there == 0 {
 		return err
 	}
-	got, err := f.fetch(ctx, f.name(), f.partition, f.there-1, 1)
+	got, err := f.fetcher(partitionKey{f.name(), f.partition}, "", false)(ctx, f.there-1, 1, fetchCommitted)
 	if err != nil {
 		return err
 	}
@@ -189,6 +191,7 @@ func (f *filling) flush(ctx context.Context) error {
 	if err := f.produce(ctx, b, f.next-int64(n)); err != nil {
 		return err
 	}
+	f.written += int64(len(b))
 	f.sequence = batch.AddSequence(f.sequence, n)
 	f.builder.Reset(f.options(b.Codec()))
 	return nil

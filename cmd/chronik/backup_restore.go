@@ -25,26 +25,31 @@ type restoreFlags struct {
 	topics []string
 	prefix string
 	dryRun bool
+
+	keepExpired bool
 }
 
 func newRestore() *cobra.Command {
 	var f restoreFlags
 	cmd := &cobra.Command{
-		Use: "restore DIR", Short: "Bring back topics and groups that 'chronik backup' has copied", GroupID: groupClient,
-		Long: `Bring back the latest copy in a directory, or another one: topics with their
-configurations and records, and what consumer groups had committed for them. The
-files are compared with their checksums first; nothing is written if one is
-damaged.
+		Use: "restore DIR", Short: "Restore topics and groups from a backup", GroupID: groupClient,
+		Long: `Restore the latest backup in a directory, or an earlier one: topics with their
+configurations and records, and the offsets of consumer groups. All files are
+verified first; nothing is written if one is corrupt.
 
-Users and rules (see 'chronik acl') come back with all topics: users who are there
-already keep their passwords, and rules are added to those that there are. Other
-users need a cluster that was started with the bundle of the old one.
+A restore of all topics includes users and ACLs (see 'chronik acl'). Existing users
+keep their passwords, and ACLs are added to the existing ones. Other users need a
+cluster that was started with the bundle of the original one.
 
-The topics must not exist. They get the cluster's own replication factor, and new
-ids. Records keep order, keys, headers and times, but are numbered from 0 without
-gaps; groups go on at the same records. Whoever keeps offsets elsewhere has to
-look for them again, by time for example. Nobody should use the topics before the
-command ends. One that was broken off goes on when it is run again.
+The topics must not exist. They get new IDs and the cluster's default replication
+factor. Records keep their order, keys, headers and timestamps, but are numbered
+from 0 without gaps; groups resume at the same records. Applications that store
+offsets elsewhere must look them up again, by timestamp for example. Do not use
+the topics before the command exits. Run it again to resume after an interruption.
+
+Records keep their timestamps, so retention deletes old ones soon after a restore.
+The command warns before it writes if retention.ms or retention.bytes will delete
+records. --keep-expired sets those limits to -1 in the affected topics.
 
 --json prints an object with name, topics, partitions, groups, records, bytes, users
 and rules, and renumbered, the partitions in which records have other offsets than
@@ -52,6 +57,7 @@ before.`,
 		Example: `  chronik restore /backup/chronik
   chronik restore /backup/chronik --topic orders --prefix restored-   beside the one that is there
   chronik restore /backup/chronik --copy 2026-12-24T02-00-00Z         an earlier one
+  chronik restore /backup/chronik --keep-expired                      also records beyond retention
   chronik restore /backup/chronik --dry-run`,
 		Args: oneArg("directory"),
 		RunE: func(cmd *cobra.Command, a []string) error { return f.run(cmd, a[0]) },
@@ -62,6 +68,7 @@ before.`,
 	fl.StringSliceVarP(&f.topics, "topic", "t", nil, "only these topics")
 	fl.StringVar(&f.prefix, "prefix", "", "put this before the names of topics and groups")
 	fl.BoolVar(&f.dryRun, "dry-run", false, "restore nothing, only show what would be")
+	fl.BoolVar(&f.keepExpired, "keep-expired", false, "turn retention off in topics where it would delete restored records")
 	return cmd
 }
 
@@ -133,7 +140,7 @@ func (f *restoreFlags) run(cmd *cobra.Command, dir string) error {
 	defer client.Close()
 	r := &restorer{
 		partitions: newPartitions(client, cmd.ErrOrStderr()), store: store, copy: c, prefix: f.prefix, marker: "chronik-restore-" + name,
-		groups: make(map[string]kadm.Offsets),
+		groups: make(map[string]kadm.Offsets), keepExpired: f.keepExpired,
 	}
 	s := summaryOf(name, c)
 	if err := r.prepare(ctx); err != nil {
@@ -141,7 +148,8 @@ func (f *restoreFlags) run(cmd *cobra.Command, dir string) error {
 	}
 	if f.dryRun {
 		if f.json {
-			return printJSON(cmd.OutOrStdout(), restored{Name: name, Topics: s.Topics, Partitions: s.Partitions, Groups: s.Groups, Records: s.Records, Bytes: s.Bytes, Users: s.Users, Rules: s.Rules})
+			would := restored{Name: name, Topics: s.Topics, Partitions: s.Partitions, Groups: s.Groups, Records: s.Records, Bytes: s.Bytes, Users: s.Users, Rules: s.Rules}
+			return printJSON(cmd.OutOrStdout(), would)
 		}
 		_, err := fmt.Fprintf(cmd.OutOrStdout(), "copy %s is sound and would bring back %s\n", name, s.contents())
 		return err
@@ -173,6 +181,9 @@ type restorer struct {
 	own      kadm.OffsetResponses
 	producer kmsg.InitProducerIDResponse
 	copied
+
+	keepExpired bool
+	retention   map[string]*retentionCheck // by the topic's name in the backup
 
 	result     sync.Mutex              // guards the rest
 	groups     map[string]kadm.Offsets // what they commit
@@ -213,15 +224,7 @@ func (r *restorer) prepare(ctx context.Context) error {
 			return err
 		}
 	}
-	for file := range r.copy.Files() {
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if err := r.store.Verify(file); err != nil {
-			return fmt.Errorf("%w; 'chronik backup --check' names the copies that are whole", err)
-		}
-	}
-	return nil
+	return r.checkFiles(ctx)
 }
 
 // made tells if an earlier run of the same restore has made a topic.
@@ -318,11 +321,15 @@ func (r *restorer) create(ctx context.Context, t *archive.Topic) error {
 
 // configure gives a topic that is filled its own configurations.
 func (r *restorer) configure(ctx context.Context, t *archive.Topic) error {
+	r.warnOfRetention(t) // Records may have expired while the topic was filled.
 	var ops []kadm.AlterConfig
 	for k := range meanwhile(t) {
 		op := kadm.AlterConfig{Op: kadm.DeleteConfig, Name: k}
 		if v, ok := t.Configs[k]; ok {
 			op.Op, op.Value = kadm.SetConfig, &v
+		}
+		if r.keepExpired && r.retention[t.Name].exceeded[k] {
+			continue // It stays at -1.
 		}
 		ops = append(ops, op)
 	}

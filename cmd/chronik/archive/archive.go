@@ -158,7 +158,7 @@ func (a *Archive) Note(name string, c *Copy) error { return a.save(name, unfinis
 func (a *Archive) Finish(name string, c *Copy) error { return a.save(name, copyFile, c) }
 
 func (a *Archive) save(name, file string, c *Copy) error {
-	c.Format = format
+	c.Format = c.version()
 	if err := c.check(); err != nil {
 		return err
 	}

@@ -12,8 +12,22 @@ import (
 	"time"
 )
 
-// format is the version of copy.json.
-const format = 1
+// Versions of copy.json. A backup gets the lowest one that describes it, so that earlier releases
+// can restore it. They reject provisional files, which their next backup would reuse.
+const (
+	format            = 1
+	formatProvisional = 2
+)
+
+// version returns the lowest format that describes the backup.
+func (c *Copy) version() int {
+	for f := range c.Files() {
+		if f.Provisional {
+			return formatProvisional
+		}
+	}
+	return format
+}
 
 // Copy says what a copy consists of.
 type Copy struct {
@@ -76,6 +90,9 @@ type File struct {
 	Bytes   int64  `json:"bytes"`
 	Largest int64  `json:"largest"`
 	SHA256  string `json:"sha256"`
+	// Provisional means that an earlier batch of the partition was left out because its transaction
+	// was open. The next backup copies this range again.
+	Provisional bool `json:"provisional,omitempty"`
 }
 
 // Group is a consumer group with what it had committed.
@@ -127,8 +144,8 @@ func decode(text []byte) (*Copy, error) {
 	if err := json.Unmarshal(e.Copy, &version); err != nil {
 		return nil, err
 	}
-	if version.Format != format {
-		return nil, fmt.Errorf("its format is %d, this program knows %d: use a newer chronik", version.Format, format)
+	if version.Format != format && version.Format != formatProvisional {
+		return nil, fmt.Errorf("its format is %d, this program knows %d: use a newer chronik", version.Format, formatProvisional)
 	}
 	c := new(Copy)
 	if err := json.Unmarshal(e.Copy, c); err != nil {

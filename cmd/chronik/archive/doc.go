@@ -10,6 +10,9 @@
 // directories of earlier copies: what was copied once is not copied again. Files never change, so
 // all copies can be mirrored by any tool.
 //
+// Files after a batch of an open transaction are marked as provisional. The next backup does not
+// reuse them, because it may have to include that batch.
+//
 // A copy is whole or not there: copy.json gets its name when everything else is durable. Before
 // that it is unfinished.json, from which the next copy goes on. Files that no copy.json names are
 // left over and go with the next copy.

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -92,6 +93,21 @@ func (a *Archive) Verify(file File) error {
 		return fmt.Errorf("%s is damaged: its checksum is wrong", file.Path)
 	}
 	return nil
+}
+
+// Scan is [Archive.Verify] and [Archive.Read] in one pass. The batches are intact only if it
+// returns nil.
+func (a *Archive) Scan(file File, visit func(batch.Batch)) error {
+	sum := sha256.New()
+	err := a.Read(file, func(b batch.Batch) error {
+		sum.Write(b)
+		visit(b)
+		return nil
+	})
+	if err == nil && hex.EncodeToString(sum.Sum(nil)) == file.SHA256 {
+		return nil
+	}
+	return cmp.Or(a.Verify(file), err, fmt.Errorf("%s changed while it was read", file.Path))
 }
 
 // Has tells if files are there and as long as they should be.

@@ -22,6 +22,7 @@ type refBatch struct {
 	commit     bool
 	coordEpoch int32
 	ordinal    uint64
+	restarts   bool // the ordinals before this marker do not count
 	ms         int64
 	stable     int64 // last stable offset right after a marker
 	dated      bool  // the marker was written from level 2 on
@@ -224,12 +225,16 @@ func (r *reference) marker(mk entry.Marker) (Code, int64) {
 	epoch, coordinator, ordinal := int16(-1), int32(-1), uint64(0)
 	for _, b := range all {
 		epoch = b.pepoch
+		if b.restarts {
+			ordinal = 0
+		}
 		if b.marker {
 			coordinator, ordinal = b.coordEpoch, max(ordinal, b.ordinal)
 		}
 	}
+	restarts := r.level >= 3 && mk.Ordinal > 0 && mk.CoordinatorEpoch > coordinator
 	switch {
-	case mk.Ordinal > 0 && mk.Ordinal <= ordinal:
+	case mk.Ordinal > 0 && mk.Ordinal <= ordinal && !restarts:
 		return CodeDuplicate, -1
 	case mk.ProducerEpoch < epoch:
 		return CodeInvalidProducerEpoch, -1
@@ -239,7 +244,7 @@ func (r *reference) marker(mk entry.Marker) (Code, int64) {
 	base := p.next()
 	p.log = append(p.log, refBatch{
 		base: base, end: base + 1, epoch: p.epochBase + int32(r.pos.Term), pid: mk.ProducerID, pepoch: mk.ProducerEpoch, seq: -1,
-		txn: true, marker: true, commit: mk.Commit, coordEpoch: mk.CoordinatorEpoch, ordinal: mk.Ordinal, ms: r.ms,
+		txn: true, marker: true, commit: mk.Commit, coordEpoch: mk.CoordinatorEpoch, ordinal: mk.Ordinal, restarts: restarts, ms: r.ms,
 	})
 	p.log[len(p.log)-1].stable, p.log[len(p.log)-1].dated = p.lastStable(), r.level >= 2
 	return CodeOK, base

@@ -12,6 +12,9 @@ import (
 // when the one before has its marker, and any marker outdates a verification.
 const TxnLevel = 2
 
+// ordinalsLevel is the level from which ordinals are compared only within a coordinator epoch.
+const ordinalsLevel = 3
+
 // AbortedTxn is one row of a transaction index (KIP-98).
 type AbortedTxn = batch.AbortedTxn
 
@@ -117,13 +120,21 @@ func (p *partition) endTxn(producerID int64, s *producer, marker int64, commit b
 	return row, true
 }
 
+// restartsOrdinals reports whether a marker is the first that a producer gets here from a newer
+// coordinator. Its ordinal may be lower than the last one, because recover-shard can shorten the
+// coordinator's log. It cannot be a late duplicate: a coordinator lets the next transaction begin
+// only after one of its own markers has applied in each partition.
+func (m *Machine) restartsOrdinals(s *producer, mk *entry.Marker) bool {
+	return m.level >= ordinalsLevel && mk.Ordinal != 0 && mk.CoordinatorEpoch > s.txn().coordEpoch
+}
+
 // judgeMarker decides about a marker without changing anything. R22: an equal
 // or lower ordinal was applied before and must not end a later transaction.
-func judgeMarker(s *producer, mk *entry.Marker) Code {
+func (m *Machine) judgeMarker(s *producer, mk *entry.Marker) Code {
 	switch {
 	case s == nil:
 		return CodeOK
-	case mk.Ordinal != 0 && mk.Ordinal <= s.txn().ordinal:
+	case mk.Ordinal != 0 && mk.Ordinal <= s.txn().ordinal && !m.restartsOrdinals(s, mk):
 		return CodeDuplicate
 	case mk.ProducerEpoch < s.epoch:
 		return CodeInvalidProducerEpoch
@@ -141,7 +152,7 @@ func (m *Machine) applyMarker(mk *entry.Marker, out *Result, res *ItemResult) {
 	if p == nil {
 		return
 	}
-	if res.Code = judgeMarker(p.producer(mk.ProducerID), mk); res.Code != CodeOK {
+	if res.Code = m.judgeMarker(p.producer(mk.ProducerID), mk); res.Code != CodeOK {
 		return
 	}
 	s := p.ensureProducer(mk.ProducerID, mk.ProducerEpoch)
@@ -152,6 +163,9 @@ func (m *Machine) applyMarker(mk *entry.Marker, out *Result, res *ItemResult) {
 	s.setEpoch(mk.ProducerEpoch)
 	s.lastMs = m.timeMs
 	txn := s.ownTxn()
+	if m.restartsOrdinals(s, mk) {
+		txn.ordinal = 0
+	}
 	txn.coordEpoch, txn.ordinal = mk.CoordinatorEpoch, max(txn.ordinal, mk.Ordinal)
 	if m.level >= TxnLevel {
 		txn.marker = p.next

@@ -12,10 +12,7 @@ import (
 // Writer has the markers of transactions written by the leaders of their partitions. Its
 // functions may block.
 type Writer struct {
-	// Image returns the node's metadata.
-	Image func() *metafsm.Image
-	// Confirm returns once the node's metadata have all that was changed before.
-	Confirm func(ctx context.Context) error
+	Metadata
 	// Send takes markers to the leader of their shard and returns what its state machine said
 	// of each; an error if that is not known.
 	Send func(ctx context.Context, shard uint64, markers []entry.Marker) ([]shardfsm.Code, error)

@@ -30,6 +30,8 @@ type coordinateRequest struct {
 	Key     int16  `msgpack:"key"`
 	Version int16  `msgpack:"version"`
 	Body    []byte `msgpack:"body"`
+	// TopicIDs are the sender's [transactions.TopicIDs] of the request.
+	TopicIDs []byte `msgpack:"topic_ids,omitempty"`
 }
 
 type coordinateResponse struct {
@@ -81,7 +83,9 @@ func (x *Transactions) Stop(ctx context.Context) error {
 func (x *Transactions) newCoordinator(index, count int32, instance int) (runtime.Props, error) {
 	opts := x.template
 	opts.Partition, opts.Partitions, opts.Instance, opts.Log = index, count, instance, grouplog.NewPort(x.log)
-	opts.Topics, opts.Mark = topics{x.n}, x.mark
+	takeover := new(transactions.Takeover)
+	opts.Topics = topics{x.n}
+	opts.Mark = func(m txnfsm.Markers, marked func([]txnfsm.TopicPartition)) { x.mark(takeover, m, marked) }
 	opts.ProducerID = func() (int64, bool) {
 		id, wait := x.IDs.take()
 		return id, wait == nil
@@ -109,6 +113,7 @@ func (x *Transactions) Ask(ctx context.Context, id string, req kmsg.Request) (km
 	}
 	var out coordinateResponse
 	in := &coordinateRequest{Key: req.Key(), Version: req.GetVersion(), Body: req.AppendTo(nil)}
+	in.TopicIDs = transactions.TopicIDs(x.n.Image.Load(), req)
 	if err := x.n.Call(ctx, leader.Name, methodCoordinate, in, &out); err != nil {
 		return nil, err
 	}
@@ -136,12 +141,19 @@ func (x *Transactions) coordinate(ctx context.Context, _ string, in *coordinateR
 	if err != nil {
 		return nil, err
 	}
+	if err := x.metadata().CatchUp(ctx, req, in.TopicIDs); err != nil {
+		return nil, err
+	}
 	resp, err := x.answer(ctx, req)
 	if err != nil {
 		return nil, err
 	}
 	resp.SetVersion(in.Version)
 	return &coordinateResponse{Body: resp.AppendTo(nil)}, nil
+}
+
+func (x *Transactions) metadata() transactions.Metadata {
+	return transactions.Metadata{Image: x.n.Image.Load, Confirm: x.n.Confirm}
 }
 
 // Producer implements handlers.Transactions.
@@ -162,20 +174,26 @@ func (x *Transactions) Producers(h *partition.Handle) []shardfsm.ProducerInfo {
 	return on.Data.Producers(h.ID)
 }
 
-// The times of writing markers: how long it is tried until the coordinator asks again, and
-// the pause after a try.
+// Timing of markers: how long a new coordinator waits for current metadata, how long markers are
+// retried until the coordinator requests them again, and the pause between attempts.
 const (
-	markTimeout = time.Second
-	markPause   = 20 * time.Millisecond
+	takeoverTimeout = 300 * time.Millisecond
+	markTimeout     = time.Second
+	markPause       = 20 * time.Millisecond
 )
 
 // mark has the markers of a transaction written by the leaders of its partitions.
-func (x *Transactions) mark(m txnfsm.Markers, marked func([]txnfsm.TopicPartition)) {
+func (x *Transactions) mark(takeover *transactions.Takeover, m txnfsm.Markers, marked func([]txnfsm.TopicPartition)) {
 	x.n.Work.Go("markers", func() {
+		takeover.Once(m.CoordinatorEpoch, func() {
+			ctx, cancel := x.n.Work.Within(x.n.Living, takeoverTimeout)
+			defer cancel()
+			x.n.Confirm(ctx) //nolint:errcheck // Transactions must keep ending while the metadata shard has no quorum.
+		})
 		ctx, cancel := x.n.Work.Within(x.n.Living, markTimeout)
 		defer cancel()
 		w := transactions.Writer{
-			Image: x.n.Image.Load, Confirm: x.n.Confirm, Send: x.send,
+			Metadata: x.metadata(), Send: x.send,
 			Each:  func(count int, do func(int)) { x.n.Each("markers", count, do) },
 			Pause: func(ctx context.Context) bool { return x.n.Pause(ctx, markPause) == nil },
 		}

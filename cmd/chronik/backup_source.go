@@ -19,6 +19,16 @@ const (
 	earliestOffset int64 = -2
 )
 
+// serves reports whether the cluster has an API. The first release lacks some that a backup uses.
+func (p *partitions) serves(ctx context.Context, key kmsg.Key) (served bool, err error) {
+	err = persist(ctx, func() error {
+		versions, err := apiVersions(ctx, p.client)
+		served = err == nil && slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key.Int16() })
+		return err
+	})
+	return served, err
+}
+
 // listOffsets returns an offset of each partition with one request per leader.
 func (p *partitions) listOffsets(ctx context.Context, keys []partitionKey, timestamp int64, isolation int8) (offsetMap, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
@@ -71,15 +81,12 @@ func (c *copier) endOffsets(ctx context.Context) (offsetMap, error) {
 
 func (c *copier) listTxns(ctx context.Context) (map[int64]string, error) {
 	ids := make(map[int64]string)
-	err := persist(ctx, func() error {
-		versions, err := apiVersions(ctx, c.client)
-		if err != nil {
-			return err
-		}
+	served, err := c.serves(ctx, kmsg.ListTransactions)
+	if err != nil || !served {
+		return ids, err
+	}
+	err = persist(ctx, func() error {
 		req := kmsg.NewPtrListTransactionsRequest()
-		if !slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == req.Key() }) {
-			return nil // A release without transactions.
-		}
 		resp, err := req.RequestWith(ctx, c.client)
 		if err != nil || resp.ErrorCode == kerr.ClusterAuthorizationFailed.Code { // Feature level 1 has no transactions.
 			return err

@@ -78,8 +78,12 @@ func (p *partitions) rules(ctx context.Context) (all []archive.Rule, err error) 
 	return all, err
 }
 
-// secure adds users and rules to the copy.
-func (c *copier) secure(ctx context.Context) (err error) {
+// secure adds users and ACLs to the backup.
+func (c *copier) secure(ctx context.Context) error {
+	served, err := c.serves(ctx, kmsg.DescribeUserSCRAMCredentials)
+	if err != nil || !served { // Such a release has neither users nor ACLs.
+		return err
+	}
 	if c.copy.Users, err = c.users(ctx); err != nil {
 		err = c.leftOut("users", err)
 	}

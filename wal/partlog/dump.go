@@ -2,6 +2,7 @@ package partlog
 
 import (
 	"math"
+	"path/filepath"
 	"strings"
 	"sync"
 
@@ -11,8 +12,9 @@ import (
 
 // DumpSegment calls fn with the position and the bytes of each batch of a
 // segment's .log or .kept file, until fn returns an error, which it returns. It checks sizes
-// and that offsets follow each other, not the CRC: fn sees a damaged batch and
-// may call VerifyCRC. Bytes that are no batch end it with a
+// and the order of offsets, but not the CRC: fn sees a corrupt batch and may call VerifyCRC.
+// Offsets may have gaps unless the file's name says that it was never compacted. Bytes that
+// are no batch, or a compacted segment that is shorter than its name says, end it with a
 // *[CorruptionError]. b is valid during the call only.
 func DumpSegment(fsys vfs.FS, path string, fn func(pos int64, b batch.Batch) error) error {
 	open := fsys.Open
@@ -28,7 +30,8 @@ func DumpSegment(fsys vfs.FS, path string, fn func(pos int64, b batch.Batch) err
 	if err != nil {
 		return err
 	}
-	w := walker{f: f, path: path, limit: size, next: anyOffset, end: math.MaxInt64, buf: make([]byte, windowBytes)}
+	seg, named := parseSegmentName(filepath.Base(path))
+	w := walker{f: f, path: path, limit: size, next: anyOffset, end: math.MaxInt64, gaps: !named || seg.gaps(), buf: make([]byte, windowBytes)}
 	for !w.done() {
 		h, err := w.header()
 		if err != nil {
@@ -42,6 +45,9 @@ func DumpSegment(fsys vfs.FS, path string, fn func(pos int64, b batch.Batch) err
 			return err
 		}
 		w.skip(b)
+	}
+	if size < seg.size {
+		return w.corrupt(errMissing)
 	}
 	return nil
 }

@@ -30,8 +30,9 @@ import (
 // adds a last time entry.
 //
 // Indexes are hints that carry no checksum. Whatever is read through one is
-// compared with the batch it points to; on a difference the index is rebuilt
-// from the log, so a lost, torn or damaged index costs time, never data.
+// compared with the batch it points to; on a difference or an I/O error the
+// index is rebuilt from the log, so a lost, torn, corrupt or unreadable index
+// costs time, never data.
 const (
 	offsetEntryBytes = 8
 	timeEntryBytes   = 12
@@ -69,6 +70,9 @@ type segIndex struct {
 	damage *CorruptionError
 	// rebuilt: made from the log alone.
 	rebuilt bool
+	// unreadable: reading the index files failed. The writer removes them and keeps the
+	// index in memory only; [Log.Verify] writes new files once the segment is sealed.
+	unreadable bool
 	// list is the memory that the list of a kept segment takes, in bytes.
 	list int64
 

@@ -41,7 +41,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		evictErrors:   counter("evict_errors_total", "Writes over budget that the disk refused; the data stayed in memory."),
 		removeErrors:  counter("remove_errors_total", "Files that could not be removed and are left to the next open."),
 		unreadSpills:  counter("unreadable_spill_files_total", "Spill files whose directory could not be read when their shard was opened."),
-		indexRebuilds: counter("index_rebuilds_total", "Segment indexes that did not fit their log and were rebuilt from it."),
+		indexRebuilds: counter("index_rebuilds_total", "Segment indexes that were unreadable or did not match their log and were rebuilt from it."),
 		damage:        counter("damage_found_total", "Partitions in which damage was found."),
 		opens:         counter("file_opens_total", "Segment and spill files opened."),
 		cleanRead:     counter("compaction_read_bytes_total", "Bytes of segments that compaction has read."),

@@ -67,8 +67,7 @@ func (s *Store) removeFile(key fileKey) (logs []string, err error) {
 		}
 	}
 	if key.partition != spillPartition {
-		offsetPath, timePath := indexPaths(path)
-		err = errors.Join(err, unlessGone(s.opts.FS.Remove(offsetPath)), unlessGone(s.opts.FS.Remove(timePath)))
+		err = errors.Join(err, s.removeIndexFiles(path))
 	}
 	return nil, err
 }

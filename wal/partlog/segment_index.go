@@ -80,6 +80,11 @@ func (s *Store) loadIndex(e *cachedFile, seg segment, needTimes, useFiles bool) 
 // end: then the walk begins at its last entry, not at that of the offsets.
 func (s *Store) loadIndexFiles(x *segIndex, e *cachedFile, seg segment, needTimes bool, buf []byte) error {
 	rawOffsets, rawTimes, err := s.readIndexes(e)
+	if damageOf(err, e.path) != nil {
+		s.opts.Metrics.indexRebuilds.Inc()
+		x.unreadable = true
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -113,7 +118,12 @@ func (s *Store) readIndexes(e *cachedFile) (offsets, times []byte, err error) {
 	if k, ok := e.f.(*keptFile); ok {
 		return k.offsets, k.times, nil
 	}
-	offsetPath, timePath := indexPaths(e.path)
+	return s.readIndexFiles(e.path)
+}
+
+// readIndexFiles returns the contents of the two index files of a segment.
+func (s *Store) readIndexFiles(logPath string) (offsets, times []byte, err error) {
+	offsetPath, timePath := indexPaths(logPath)
 	if offsets, err = readFile(s.opts.FS, offsetPath); err != nil {
 		return nil, nil, err
 	}
@@ -199,6 +209,9 @@ func (x *segIndex) walk(w walker) error {
 // writeIndex writes the entries of x that the index files lack and cuts
 // what is behind them, and returns x as it is then. Writer only.
 func (s *Store) writeIndex(logPath string, x segIndex) (segIndex, error) {
+	if x.unreadable {
+		return x, nil
+	}
 	offsetPath, timePath := indexPaths(logPath)
 	if x.diskOffsets < len(x.offsets) || x.diskExcess {
 		b := encodeOffsetEntries(x.offsets[x.diskOffsets:])
@@ -214,6 +227,13 @@ func (s *Store) writeIndex(logPath string, x segIndex) (segIndex, error) {
 	}
 	x.diskOffsets, x.diskTimes, x.diskExcess = len(x.offsets), len(x.times), false
 	return x, nil
+}
+
+// removeIndexFiles removes the index files of a segment. That is always safe: readers then
+// walk the log. An index file that lacks its last entries is not safe once the segment is sealed.
+func (s *Store) removeIndexFiles(logPath string) error {
+	offsetPath, timePath := indexPaths(logPath)
+	return errors.Join(unlessGone(s.opts.FS.Remove(offsetPath)), unlessGone(s.opts.FS.Remove(timePath)))
 }
 
 func (s *Store) writeIndexFile(path string, b []byte, off int64, truncate bool) error {

@@ -325,6 +325,10 @@ func (w *segmentWriter) reopen(seg segment) (bool, error) {
 		x, err = w.s.loadIndex(e, seg, true, true)
 		e.indexMu.Unlock()
 	}
+	if err == nil && x.unreadable {
+		w.s.syncDirs[w.s.dirOf(e.path)] = struct{}{}
+		err = w.s.removeIndexFiles(e.path)
+	}
 	if err != nil || x.damage != nil {
 		w.s.opts.Files.release(e)
 		if err == nil {
@@ -413,8 +417,10 @@ func (w *segmentWriter) seal() error {
 	if err := w.flushIndex(); err != nil {
 		return err
 	}
-	offsetPath, timePath := indexPaths(w.e.path)
-	w.s.syncPaths[offsetPath], w.s.syncPaths[timePath] = struct{}{}, struct{}{}
+	if !w.x.unreadable {
+		offsetPath, timePath := indexPaths(w.e.path)
+		w.s.syncPaths[offsetPath], w.s.syncPaths[timePath] = struct{}{}, struct{}{}
+	}
 	w.seg.sealed = true
 	w.s.opts.Files.release(w.e)
 	w.e = nil

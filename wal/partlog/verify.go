@@ -125,7 +125,7 @@ func (p *verifyPass) segment(seg segment) error {
 		x.add(b)
 		return nil
 	})
-	if err != nil || !seg.sealed || c.fits() {
+	if err != nil || !seg.sealed || seg.kept || c.fits(x) {
 		return err
 	}
 	return p.replaceIndex(seg, x)
@@ -136,18 +136,20 @@ type indexCheck struct {
 	base    int64
 	offsets []offsetEntry // that are due
 	times   []timeEntry
+	// unreadable: reading the files failed. empty: they hold no offset entry.
+	unreadable, empty bool
 }
 
 func (p *verifyPass) indexCheck(seg *segment) (*indexCheck, error) {
 	s := p.pass.s
-	offsetPath, timePath := indexPaths(s.path(p.pass.l.segmentKey(seg)))
-	offsets, err := readFile(s.opts.FS, offsetPath)
-	if err != nil {
-		return nil, err
+	path := s.path(p.pass.l.segmentKey(seg))
+	offsets, times, err := s.readIndexFiles(path)
+	if damageOf(err, path) != nil {
+		return &indexCheck{unreadable: true}, nil
 	}
-	times, err := readFile(s.opts.FS, timePath)
 	return &indexCheck{
-		base: seg.base, offsets: parseOffsetEntries(offsets, seg.size, seg.end-seg.base), times: parseTimeEntries(times, seg.end-seg.base),
+		base: seg.base, empty: len(offsets) == 0,
+		offsets: parseOffsetEntries(offsets, seg.size, seg.end-seg.base), times: parseTimeEntries(times, seg.end-seg.base),
 	}, err
 }
 
@@ -162,21 +164,32 @@ func (c *indexCheck) add(b batch.Batch, pos int64) {
 	}
 }
 
-// fits tells if the batches have confirmed all entries.
-func (c *indexCheck) fits() bool { return len(c.offsets) == 0 && len(c.times) == 0 }
+// fits reports whether the files can stay: they are readable, the batches have confirmed all
+// their entries, and they have entries if x, the index of those batches, has any.
+func (c *indexCheck) fits(x *segIndex) bool {
+	return !c.unreadable && len(c.offsets) == 0 && len(c.times) == 0 && (!c.empty || len(x.offsets) == 0)
+}
 
-// replaceIndex writes the index files of a sealed segment anew and gives the
-// open segment its right index.
+// replaceIndex replaces the index files of a sealed segment and the index in memory. If the
+// new files cannot be written, the segment is left without any.
 func (p *verifyPass) replaceIndex(seg segment, x *segIndex) error {
 	s := p.pass.s
 	key := p.pass.l.segmentKey(&seg)
-	offsetPath, timePath := indexPaths(s.path(key))
+	path := s.path(key)
+	offsetPath, timePath := indexPaths(path)
 	p.out.Indexes++
 	s.opts.Metrics.indexRebuilds.Inc()
 	x.addTime()
-	err := s.writeWhole(offsetPath, encodeOffsetEntries(x.offsets))
+	err := s.removeIndexFiles(path) // new files get other disk blocks
+	if err == nil {
+		err = s.writeWhole(offsetPath, encodeOffsetEntries(x.offsets))
+	}
 	if err == nil {
 		err = s.writeWhole(timePath, encodeTimeEntries(x.times))
+	}
+	if damageOf(err, path) != nil {
+		s.countRemoval(s.removeIndexFiles(path))
+		err = nil // the records are intact
 	}
 	if err != nil {
 		return err

@@ -8,9 +8,9 @@ import (
 // Commit is called after the checkpoint that goes with the flush is durable.
 // It removes the files that the checkpoint does not need any more: those of
 // dropped partitions, segments below the log start offsets, emptied spill files
-// (R10). A file that cannot be removed is left to the next open. It does nothing
-// for a flush that did not run or was replaced. Goroutine-safe, but not beside
-// BeginFlush.
+// (R10). Spill files with newly deleted records are left to [Store.Sweep], and a
+// file that cannot be removed to the next open. It does nothing for a flush that
+// did not run or was replaced. Goroutine-safe, but not beside BeginFlush.
 func (f *Flush) Commit() {
 	s := f.store
 	if !f.ran.Load() || !s.current.CompareAndSwap(f, nil) {
@@ -28,6 +28,7 @@ func (f *Flush) Commit() {
 			unrefer(d.files.spill)
 			unspare(d.files.spare)
 		}
+		s.markDropped(d.log.id)
 	}
 	dead := f.dead
 	s.wmu.Unlock()
@@ -67,6 +68,7 @@ func (l *Log) trimFiles(start int64, doomed []fileKey) []fileKey {
 		return doomed
 	}
 	unrefer(chain[:j])
+	markTrimmed(chain[:j])
 	for k := range segs[:i] {
 		doomed = append(doomed, l.segmentKey(&segs[k]))
 	}

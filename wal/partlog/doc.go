@@ -20,7 +20,7 @@
 // One apply goroutine calls Create, Drop, BeginFlush, Lend, Append, AppendStable,
 // SetStable and AdvanceStart; Replace and Settle, too, when the state is taken
 // from another replica. One background goroutine calls Flush.Run and
-// then, when the checkpoint is durable, Flush.Commit. Others may call
+// then, when the checkpoint is durable, Flush.Commit and Sweep. Others may call
 // Log.Clean, Log.Verify and Log.Mend. Everything on [View],
 // and Store.Log, Pin, Log.View, may be called from anywhere.
 //

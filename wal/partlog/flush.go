@@ -105,7 +105,10 @@ func (f *Flush) Run(ctx context.Context) error {
 		}
 		round = next
 	}
-	if err := s.emptySpills(ctx); err != nil {
+	s.wmu.Lock()
+	victims := s.spillVictims()
+	s.wmu.Unlock()
+	if err := s.emptySpills(ctx, victims); err != nil {
 		return err
 	}
 	if err := f.makeDurable(); err != nil {
@@ -173,12 +176,8 @@ func (s *Store) syncDue() bool {
 	return s.unsyncedBytes >= s.opts.SyncBytes || len(s.syncFiles) >= max(1, s.opts.Files.maxFiles/2)
 }
 
-// emptySpills moves what is still needed out of the spill files that are
-// mostly dead or too many.
-func (s *Store) emptySpills(ctx context.Context) error {
-	s.wmu.Lock()
-	victims := s.spillVictims()
-	s.wmu.Unlock()
+// emptySpills moves the extents that are still needed out of spill files.
+func (s *Store) emptySpills(ctx context.Context, victims []*spillFile) error {
 	for _, victim := range victims {
 		for ids := victim.ids; len(ids) > 0; {
 			n, bytes, err := s.moveGroup(ids, victim)

@@ -19,7 +19,12 @@ type spillFile struct {
 	spare int64
 	// doubtful: its directory is damaged, so that only what is confirmed counts.
 	doubtful bool
+	// obsolete: it holds deleted records, and [Store.Sweep] will empty it. Guarded by the writer lock.
+	obsolete bool
 }
+
+// sparse reports whether less than a quarter of the file is needed. Writer lock held.
+func (f *spillFile) sparse() bool { return f.live*4 < f.size }
 
 // dead tells if nothing needs the file. Writer lock held.
 func (f *spillFile) dead() bool { return f.live == 0 && f.spare == 0 }
@@ -228,7 +233,7 @@ func (s *Store) spillVictims() []*spillFile {
 	for _, f := range s.spills {
 		switch {
 		case f.dead(): // goes with the next commit
-		case f.doubtful || f.live*4 < f.size:
+		case f.doubtful || f.sparse():
 			victims = append(victims, f)
 		default:
 			others = append(others, f)

@@ -48,6 +48,7 @@ func (s *Store) openSpills(durable []Durable) error {
 		s.logs[durable[i].ID].openChain(candidates[durable[i].ID])
 	}
 	s.spills = slices.DeleteFunc(s.spills, func(f *spillFile) bool {
+		f.obsolete = f.obsolete || f.sparse() // the node may have stopped before a sweep
 		if f.dead() {
 			unknown = append(unknown, filepath.Base(s.path(s.spillKey(f.seq))))
 		}
@@ -64,6 +65,7 @@ func (s *Store) addCandidates(seq int64, d *spillDirectoryRead, voids map[uint64
 		e := &d.entries[i]
 		f.size = max(f.size, e.extent.pos+e.extent.len)
 		if s.logs[e.partition] == nil {
+			f.obsolete = true
 			continue
 		}
 		f.ids = append(f.ids, e.partition)

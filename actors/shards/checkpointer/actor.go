@@ -21,6 +21,12 @@ type Shard interface {
 	Checkpoint(ctx context.Context) (uint64, error)
 }
 
+// Sweeper is a [Shard] whose checkpoints can leave deleted records on the disk.
+type Sweeper interface {
+	// Sweep frees their disk space. It does no I/O if there are none.
+	Sweep(ctx context.Context) error
+}
+
 // Reserve is room on the disk that is kept for checkpoints: they let files go. Its methods
 // block on the disk and are called by one job at a time.
 type Reserve interface {
@@ -86,6 +92,7 @@ type (
 		index   uint64
 		begin   time.Time
 		refused error // what the disk did not do; nothing was lost
+		unswept error // the same for the sweep after a successful checkpoint
 		pressed bool
 	}
 )
@@ -182,6 +189,9 @@ func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 		took := ctx.Steady().Sub(m.begin)
 		a.opts.Metrics.seconds.Observe(took.Seconds())
 		ctx.Logger().Debug().Uint64("shard", m.shardID).Uint64("index", m.index).Dur("took", took).Msg("checkpoint written")
+		if m.unswept != nil && !vfs.IsFull(m.unswept) { // a full disk is reported elsewhere
+			ctx.Logger().Warn().Err(m.unswept).Msg("disk space of deleted records was not freed; retrying at the next checkpoint interval")
+		}
 		a.proceed(m.shardID)
 	default:
 		ctx.Logger().Error().Type("message", msg).Msg("bug: unknown message")
@@ -285,7 +295,17 @@ func (a *Actor) job(id uint64, s Shard, pressed bool, begin time.Time) {
 		}
 	}
 	a.opts.Reserve.Hold()
-	a.self.Send(finished{of: a, shardID: id, index: index, begin: begin})
+	var unswept error
+	if sweeper, ok := s.(Sweeper); ok {
+		unswept = sweeper.Sweep(a.ctx)
+	}
+	if unswept != nil && !replica.Refused(unswept) {
+		if a.ctx.Err() == nil {
+			a.opts.Fatal(unswept)
+		}
+		return
+	}
+	a.self.Send(finished{of: a, shardID: id, index: index, begin: begin, unswept: unswept})
 }
 
 // Metrics of the checkpointer.

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/internal/tier"
 )
 
 func produceBody(version int16, partitions, size int) []byte {
@@ -121,6 +123,7 @@ func TestDecodersRefuseOtherVersions(t *testing.T) {
 
 // The smallest elements that fill a frame: memory stays a small multiple of it.
 func TestHotDecodersBoundMemory(t *testing.T) {
+	tier.Integration(t)
 	const size = 256 << 10 / (memoryFactor * memoryFactor)
 	for v := ProduceMinVersion; v <= ProduceMaxVersion; v++ {
 		for name, body := range hostileBodies(Produce, v, size) {

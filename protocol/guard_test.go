@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/internal/tier"
 )
 
 // Every request that kmsg can encode, at every version, is accepted and walked to
@@ -171,6 +173,7 @@ func allocatedBytes(fn func()) uint64 {
 
 // The worst frames of every API at every version stay within the documented factor.
 func TestDecodeRequestBoundsMemory(t *testing.T) {
+	tier.Integration(t)
 	const size = 24 << 10 / (memoryFactor * memoryFactor)
 	worst, where := 0.0, ""
 	for _, key := range clientKeys() {
@@ -207,6 +210,7 @@ func TestDecodeRequestBoundsMemory(t *testing.T) {
 
 // A frame of 1 MiB: what would cost kmsg much more without the guard.
 func TestDecodeRequestBoundsMemoryOfMegabyteFrames(t *testing.T) {
+	tier.Integration(t)
 	const size = 1 << 20
 	for _, key := range []APIKey{Metadata, OffsetFetch, OffsetCommit, CreateTopics, JoinGroup, IncrementalAlterConfigs} {
 		for name, body := range hostileBodies(key, requestSchemas[key].max, size) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -78,7 +79,7 @@ func TestR12CrashAtEveryOperation(t *testing.T) {
 		t.Run(mode.name, func(t *testing.T) {
 			t.Parallel()
 			const calls = 60
-			for k := 1; ; k++ {
+			for k := 1; ; k += tier.Pick(t, 7, 1) {
 				seed := uint64(k) / 8
 				mem := newMem(t)
 				fault := vfs.NewFault(mem)

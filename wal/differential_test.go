@@ -10,6 +10,8 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
 	"github.com/stretchr/testify/require"
+
+	"chronik/internal/tier"
 )
 
 // The same random history runs on our store and on Dragonboat's tan; after
@@ -17,7 +19,7 @@ import (
 // are part of it. Left out is where tan differs by design of ours: a snapshot
 // installed over entries, and removed replicas (see the conformance suite).
 func TestDifferentialAgainstTan(t *testing.T) {
-	for seed := range uint64(4) {
+	for seed := range tier.Pick[uint64](t, 1, 4) {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 3))
 			opts := crashOptions(newMem(t))

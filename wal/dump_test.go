@@ -6,6 +6,8 @@ import (
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
 	"github.com/stretchr/testify/require"
+
+	"chronik/internal/tier"
 )
 
 // Dump shows every record in order with what it holds, and where files end.
@@ -71,6 +73,7 @@ func TestOptionsAreValidated(t *testing.T) {
 
 // An update over the record limit is refused as a whole.
 func TestOversizeRecordIsRefused(t *testing.T) {
+	tier.Integration(t)
 	s := mustOpen(t, testOptions(newMem(t)))
 	cmd := make([]byte, 260<<20)
 	es := make([]pb.Entry, 5)

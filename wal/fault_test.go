@@ -15,6 +15,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/stretchr/testify/require"
 
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -147,6 +148,7 @@ func TestHungDiskIsFatal(t *testing.T) {
 // A disk may still write to files that are there while whatever changes a directory or
 // reserves space hangs. The log ends then as well, but only once it needs the next file.
 func TestHungDirectoryIsFatal(t *testing.T) {
+	tier.Integration(t)
 	for _, op := range []vfs.Op{vfs.OpCreate, vfs.OpPreallocate, vfs.OpSyncDir} {
 		t.Run(fmt.Sprint(op), func(t *testing.T) {
 			t.Parallel()

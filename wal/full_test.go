@@ -262,8 +262,8 @@ func TestOpenOnAFullDisk(t *testing.T) {
 	for _, mode := range crashModes {
 		t.Run(mode.name, func(t *testing.T) {
 			t.Parallel()
-			opened := 0
-			for k := 1; ; k += 3 {
+			opened, step := 0, tier.Pick(t, 13, 3)
+			for k := 1; ; k += step {
 				mem := newMem(t)
 				fault := vfs.NewFault(mem)
 				fault.CrashAt(k)
@@ -286,8 +286,8 @@ func TestOpenOnAFullDisk(t *testing.T) {
 					require.NoError(t, s.Close(), what)
 				}
 				if done {
-					t.Logf("%d of %d", opened, k/3+1)
-					require.Greater(t, opened, k/6, "most crashes leave a prepared file")
+					t.Logf("%d of %d", opened, k/step+1)
+					require.Greater(t, opened, k/step/2, "most crashes leave a prepared file")
 					return
 				}
 			}

@@ -5,11 +5,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"chronik/internal/tier"
 )
 
 // Goal: rules are made, listed, explained and removed as the manual says, and hold for other
 // commands. Method: a node that gets its super user first, and then is started again with ACLs.
 func TestACLCommands(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir := t.TempDir()
 	listeners := []string{"--listeners", "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"}

@@ -15,6 +15,7 @@ import (
 
 	embedded "chronik"
 	"chronik/cmd/chronik/archive"
+	"chronik/internal/tier"
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
@@ -51,6 +52,7 @@ func offsetAt(topic string, partition int32, offset int64) kadm.Offsets {
 // Goal: what a backup has copied comes back with all that belongs to it, and a group goes on at the
 // record where it was, although the records before had been trimmed.
 func TestRestoreBringsBackWhatBackupCopied(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, dir := t.Context(), filepath.Join(t.TempDir(), "b")
 	c, a, run := ownNode(t)
@@ -103,6 +105,7 @@ func TestRestoreBringsBackWhatBackupCopied(t *testing.T) {
 // Goal: a later backup takes only what is new, one that was broken off is gone on with, and a topic
 // that was deleted and made again does not spoil the copies of the former one.
 func TestBackupsFollowEachOther(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	ctx, dir := t.Context(), t.TempDir()
 	c, _, run := ownNode(t)

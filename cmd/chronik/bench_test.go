@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/bench/report"
+	"chronik/internal/tier"
 )
 
 // benchArgs make a run of a moment.
@@ -24,6 +25,7 @@ var benchArgs = []string{"bench", "produce", "--duration", "0", "--records", "20
 // Goal: the program measures nodes that it starts itself, in JSON,
 // table and page, and leaves nothing behind.
 func TestBenchStartsItsServer(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir := t.TempDir()
 	out, page := filepath.Join(dir, "run.json"), filepath.Join(dir, "run.html")

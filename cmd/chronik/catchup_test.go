@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/health/admin"
+	"chronik/internal/tier"
 )
 
 // cluster is some running nodes with a directory each.
@@ -74,6 +75,7 @@ func (n *node) metric(t *testing.T, name string) string {
 // and one whose disk was lost and that comes back as a new one. Method: the
 // program keeps no log behind its checkpoints.
 func TestNodesAreFilled(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := &testCluster{t: t, args: []string{
 		"--checkpoint-interval", "200ms", "--retain-log-bytes", "1", "--data-shards", "1", "--offsets-partitions", "3",

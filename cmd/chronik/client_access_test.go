@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"chronik/actors/serve/certs/certstest"
+	"chronik/internal/tier"
 )
 
 const secret = "pass, \"word\" ÄÖ=1"
@@ -60,6 +61,7 @@ func everyCommand(t *testing.T, flags ...string) {
 // Goal: every command that speaks Kafka works with every kind of secured cluster, by flags and by
 // files as Java's clients and librdkafka have them. Method: a fake cluster of each kind.
 func TestCommandsReachSecuredClusters(t *testing.T) {
+	tier.Integration(t)
 	ca := certstest.New(t)
 	own := ca.Issue(t, pkix.Name{CommonName: "alice"}, time.Hour)
 	password := writeText(t, secret)

@@ -22,6 +22,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/internal/tier"
 )
 
 // tenRecords are values 0 to 9 in partition 0 and a to e in partition 1; value
@@ -254,6 +256,7 @@ func TestConsumeGroupUntilEndOfTrimmedTopic(t *testing.T) {
 // before the end, and an interrupt before it is no success either. Method: a broker that
 // ends every connection that wants records, and then goes.
 func TestConsumeUntilEndOfGoneBroker(t *testing.T) {
+	tier.Integration(t)
 	c := fake(t, "t")
 	produce(t, c, tenRecords("t", time.Now())...)
 	asked := refuseFetches(c, nil)
@@ -312,6 +315,7 @@ func TestConsumeGroupCommitsWhatItPrinted(t *testing.T) {
 // Goal: a member ends when it is told to, also while the group waits for another member, and
 // is then no part of the group. Method: that one is stopped and says nothing.
 func TestConsumeGroupEndsWhileItForms(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	n := startNode(t, t.TempDir(), nil)
 	n.chronik(t, "a\n", "produce", "t").ok(t)

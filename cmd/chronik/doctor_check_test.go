@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/health/admin"
+	"chronik/internal/tier"
 )
 
 // Goal: a finding is shown with all that a person needs, and the exit code says that
@@ -88,6 +89,7 @@ func keepBusy(t *testing.T, n *node, topic string) {
 // is missing with them. Method: three processes; faults are injected into one, then two
 // are killed. What the machine itself may cause is left out: slow disks and processors.
 func TestDoctorNamesTheCulprit(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t, "--chaos")
 	first := c.nodes[0]

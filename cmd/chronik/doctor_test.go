@@ -17,6 +17,7 @@ import (
 	"chronik/actors/broker"
 	"chronik/actors/health/admin"
 	"chronik/chaos/process"
+	"chronik/internal/tier"
 )
 
 // trio is three nodes of one cluster, with directories and fixed addresses.
@@ -80,6 +81,7 @@ func (n *node) cluster(t *testing.T, args ...string) result {
 // though the others still name the dead node. Method: kill -9 the coordinator, three
 // times.
 func TestGroupIsFoundRightAfterItsCoordinatorDied(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	c.nodes[0].chronik(t, lines(10), "produce", "t").ok(t)
@@ -100,6 +102,7 @@ func TestGroupIsFoundRightAfterItsCoordinatorDied(t *testing.T) {
 // all that it has, takes writes, and grows to three again. Method: the released
 // program; two nodes are killed under load and lose their disks.
 func TestRecoverFromTheLossOfAMajority(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startTrio(t)
 	first := c.nodes[0]

@@ -8,11 +8,14 @@ import (
 
 	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
+
+	"chronik/internal/tier"
 )
 
 // Goal: no text from a client makes a log line long, and each line is still JSON with all
 // its fields. Method: long names of characters that JSON writes in different ways.
 func TestLogTextsAreShort(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	for _, part := range []string{"x", "ä", "\n", "\"", "\\", "\x01", "\xff", "名"} {
 		for _, more := range []int{0, 1, 2, 3, 4, 5} {

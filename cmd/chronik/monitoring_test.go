@@ -33,6 +33,7 @@ import (
 	"chronik/actors/health/doctor"
 	"chronik/actors/serve/certs/certstest"
 	"chronik/chaos/process"
+	"chronik/internal/tier"
 )
 
 // labels are those of one series; __name__ is its name.
@@ -45,6 +46,7 @@ const nameLabel = "__name__"
 // suffer a fault; each selector of each expression must find a series in what they
 // then serve as metrics, and each label that is grouped by or shown must be there.
 func TestDashboardAndAlertsFindTheirMetrics(t *testing.T) {
+	tier.Integration(t)
 	nodes := startCluster(t)
 	exercise(t, nodes)
 	series := []labels{{nameLabel: "up", "job": "chronik", "instance": "n"}} // Prometheus makes it

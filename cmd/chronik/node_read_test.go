@@ -9,12 +9,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"chronik/internal/tier"
 )
 
 // Goal: a node answers each way to say where reading begins as the command line
 // promises. Method: ten records in one of two partitions; the time to start at is
 // that of a record that another process wrote later than those before it.
 func TestNodeReadsFromWhereItIsAsked(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	n := startNode(t, t.TempDir(), nil)
 	n.chronik(t, "", "topic", "create", "t", "-p", "2").ok(t)
@@ -44,6 +47,7 @@ func TestNodeReadsFromWhereItIsAsked(t *testing.T) {
 // Goal: a node describes a topic and lists groups as they are, in JSON and in
 // tables.
 func TestNodeDescribesTopicsAndGroups(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	n := startNode(t, t.TempDir(), nil)
 	require.Equal(t, "[]\n", n.chronik(t, "", "group", "list", "--json").ok(t).out)

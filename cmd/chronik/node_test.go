@@ -130,6 +130,7 @@ func runCommand(t *testing.T, cmd *exec.Cmd, in string) result {
 // addresses, and keeps everything over a clean restart. Method: 5,000 lines
 // through produce, a group and consume, with a restart between.
 func TestNodeServesItsCommandLine(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir := t.TempDir()
 	n := startNode(t, dir, nil)
@@ -184,6 +185,7 @@ func TestNodeServesItsCommandLine(t *testing.T) {
 // Goal: a second node on the same directory, or on a taken port, is refused in
 // a sentence that says which, and the first one goes on.
 func TestNodeRefusesTakenDirectoryAndPorts(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir := t.TempDir()
 	n := startNode(t, dir, nil)
@@ -260,6 +262,7 @@ func TestProduceInterrupted(t *testing.T) {
 // Goal: `chronik consume | head -1` ends quietly. Method: a pipe whose reader
 // goes after the first line.
 func TestConsumeIntoClosedPipe(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	n := startNode(t, t.TempDir(), nil)
 	n.chronik(t, lines(5000), "produce", "t").ok(t)
@@ -407,6 +410,7 @@ func TestNodeStartsOnFreshVolume(t *testing.T) {
 // Goal: a signal that comes twice at once, as from timeout(1), which signals a process
 // and its group, stops a consumer and a node in good order like a single one.
 func TestSignalsInPairsStopInGoodOrder(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	n := startNode(t, t.TempDir(), nil)
 	n.chronik(t, lines(5), "produce", "t").ok(t)

@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/internal/tier"
 )
 
 // lines returns the numbers from 1 to n, one per line.
@@ -124,6 +126,7 @@ func TestProduceStopsAtTheFirstFailure(t *testing.T) {
 // Goal: an interrupt ends the wait for a broker that has gone, also when all input
 // has been read.
 func TestInterruptWhileTheBrokerIsGone(t *testing.T) {
+	tier.Integration(t)
 	ln, err := net.Listen("tcp", "127.0.0.1:0") // nobody answers
 	require.NoError(t, err)
 	defer ln.Close()

@@ -11,11 +11,14 @@ import (
 
 	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
+
+	"chronik/internal/tier"
 )
 
 // Goal: who writes a log line never waits for who reads it. What was dropped is counted, and
 // the rest is whole and in order. Method: a pipe that is read late.
 func TestRelayDropsWhatNobodyReads(t *testing.T) {
+	tier.Integration(t)
 	read, write := io.Pipe()
 	r := newRelay(write)
 	r.onLoss(func(lost int) { fmt.Fprintf(r, "lost %d\n", lost) })
@@ -60,6 +63,7 @@ func TestRelayEndsWithTheLastLine(t *testing.T) {
 // Goal: a node whose log and ready line nobody reads, though somebody could, serves and stops.
 // Method: both go to a pipe that is full.
 func TestNodeOutlivesHangingReaderOfItsLog(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	read, write, err := os.Pipe()
 	require.NoError(t, err)

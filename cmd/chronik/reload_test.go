@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"chronik/internal/tier"
 )
 
 // Goal: SIGHUP changes the gossip keys of a running node, or says why not, and the
@@ -44,6 +46,7 @@ func TestHangupDoesNotEndANode(t *testing.T) {
 // Goal: SIGHUP does not end a node that is still starting. Method: it waits for two
 // others that never come.
 func TestHangupDoesNotEndAStart(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir := t.TempDir()
 	keys := filepath.Join(dir, "keys")

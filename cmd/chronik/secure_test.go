@@ -11,11 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/cmd/chronik/secure"
+	"chronik/internal/tier"
 )
 
 // Goal: one flag locks a new node, and the file that it makes opens it again, also after a restart.
 // Nobody else is told anything, and no password is in the log.
 func TestSecureNode(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir := t.TempDir()
 	n := startNode(t, dir, nil, "--secure")
@@ -51,6 +53,7 @@ func TestSecureNode(t *testing.T) {
 // Goal: a token is all that a new node needs, any member makes one for who may alter the cluster, and
 // it works once. The new node knows the users and rules that there were before it.
 func TestInvitedNodesJoin(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir, audit := t.TempDir(), filepath.Join(t.TempDir(), "audit.log")
 	first := startNode(t, dir, nil, "--secure", "--audit-log", audit, "--log-level", "debug")
@@ -96,6 +99,7 @@ func TestInvitedNodesJoin(t *testing.T) {
 // Goal: an open node that gets a bundle serves its old clients as before until the old listener is
 // closed. Who logs in may do what rules say, and the first user everything.
 func TestOpenNodeIsLocked(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir, bundle := t.TempDir(), filepath.Join(t.TempDir(), "new")
 	n := startNode(t, dir, nil)

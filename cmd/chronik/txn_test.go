@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/internal/tier"
 )
 
 // openTxn writes a record in a transaction of its own and leaves it open.
@@ -25,6 +27,7 @@ func openTxn(t *testing.T, bootstrap, id, topic string) *kgo.Client {
 // committed records gets what is committed and no more. Method: a node; another producer leaves a
 // transaction open.
 func TestTxnLife(t *testing.T) {
+	tier.Integration(t)
 	n := startNode(t, t.TempDir(), nil)
 	t.Setenv("CHRONIK_BOOTSTRAP", n.ready["kafka"])
 	chronik(t, "", "topic", "create", "t", "-p", "1", "-r", "1").ok(t)

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/cmd/chronik/access"
+	"chronik/internal/tier"
 )
 
 var crowd = flag.Int("crowd", 100, "clients with a wrong password")
@@ -25,6 +26,7 @@ var crowd = flag.Int("crowd", 100, "clients with a wrong password")
 // wait for the crowd's goroutines. The longest wait is in the test's log, and no verdict: a busy machine
 // has its own.
 func TestWrongPasswordsHoldUpNobody(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	const rounds = 12
 	dir := t.TempDir()

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"chronik/internal/tier"
 )
 
 // metaRole returns the role of a node's replica of the metadata, empty if it has
@@ -25,6 +27,7 @@ func (n *node) metaRole(t *testing.T, id string) string {
 // votes in its place, gets a new copy and goes on, without anybody's help. Method:
 // SIGSTOP and SIGCONT, with a short patience.
 func TestPausedVoterStartsAgainByItself(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	flags := []string{"--replace-voter-after", "1s"}
 	c := startTrio(t, flags...)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -65,7 +66,7 @@ var crashes = []struct {
 func TestR11CrashAtEveryOperation(t *testing.T) {
 	for _, c := range crashes {
 		t.Run(c.name, func(t *testing.T) {
-			for k := 1; ; k++ {
+			for k := 1; ; k += tier.Pick(t, 3, 1) {
 				mem := vfs.NewMem(0)
 				fault := vfs.NewFault(mem)
 				fault.CrashAt(k)

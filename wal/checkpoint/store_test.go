@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -288,6 +289,7 @@ func TestErrorsAreReturnedAndHarmless(t *testing.T) {
 }
 
 func TestSaveRefusesATooLargeRecord(t *testing.T) {
+	tier.Integration(t)
 	mem := vfs.NewMem(1)
 	s, _ := open(t, mem)
 	huge := Record{Key: 1, Value: make([]byte, MaxValueBytes+1)} // never touched

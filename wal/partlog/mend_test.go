@@ -187,7 +187,7 @@ func TestR10CrashWhileMending(t *testing.T) {
 		"power loss": (*vfs.Mem).Crash, "torn": (*vfs.Mem).CrashTorn, "kill": (*vfs.Mem).Kill,
 	} {
 		t.Run(name, func(t *testing.T) {
-			for k := 1; ; k += stride(2) {
+			for k := 1; ; k += sampled(t, 2) {
 				mem := base.Clone()
 				fault := vfs.NewFault(mem)
 				x := newRig(t, mem, fault)

@@ -18,7 +18,7 @@ import (
 func TestDamageDoesNotSpread(t *testing.T) {
 	t.Parallel()
 	found := 0
-	for seed := range uint64(150 / stride(6)) {
+	for seed := range uint64(150 / sampled(t, 6)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { found += damageAtRandom(t, seed) })
 	}
 	if found < 20 {

@@ -9,12 +9,15 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
+
+	"chronik/internal/tier"
 )
 
 // A file that bypasses the cache holds the same bytes and has the same length
 // as one that does not, whatever is written, in whatever order; both ways of
 // reading agree.
 func TestBypassWritesTheSame(t *testing.T) {
+	tier.Integration(t)
 	dir := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {
 		plain, err := OS().Create(filepath.Join(dir, "plain"))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"chronik/internal/tier"
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
@@ -119,7 +120,7 @@ func TestCrashAtEveryOperation(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for k := 1; ; k++ {
+			for k := 1; ; k += tier.Pick(t, 3, 1) {
 				mem := vfs.NewMem(uint64(k))
 				fault := vfs.NewFault(mem)
 				fault.CrashAt(k)

@@ -70,6 +70,7 @@ func start(t *testing.T, step uint64, after time.Duration, limit int64) {
 }
 
 func TestMemoryIsKeptThatWasInUse(t *testing.T) {
+	tier.Integration(t)
 	start(t, 0, 500*time.Millisecond, 0)
 	use(t)
 	runtime.GC()

@@ -13,6 +13,15 @@ import (
 type Access struct {
 	TLS            *tls.Config
 	User, Password string
+	CAFile         string // has the CA that TLS trusts
+}
+
+// Command returns the flags and environment variables with which a chronik command reaches the cluster.
+func (a *Access) Command() (flags, env []string) {
+	if a.TLS == nil {
+		return nil, nil
+	}
+	return []string{"--tls", "--tls-ca", a.CAFile, "--sasl-user", a.User}, []string{"CHRONIK_SASL_PASSWORD=" + a.Password}
 }
 
 // Options are for each client of the cluster.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -31,6 +32,10 @@ type Options struct {
 	Flags []string
 	// Locked has all connections encrypted and everybody prove who they are.
 	Locked bool
+	// Racks puts each node in a rack of its own, so that clients can fetch from any follower.
+	Racks bool
+	// FirstBinary, if set, is used instead of Binary for the first start of each founder.
+	FirstBinary string
 }
 
 // Cluster is some nodes on this machine. Methods may be called from one
@@ -44,7 +49,7 @@ type Cluster struct {
 	ctx    context.Context //nolint:containedctx // the nodes' lifetime
 }
 
-// member is one node, whether it runs or not. Its addresses never change.
+// member is one node, whether it runs or not. Only Readdress changes its addresses.
 type member struct {
 	name    string
 	founder bool // one of those that form the cluster
@@ -53,6 +58,7 @@ type member struct {
 	dir     string
 	id      int32 // broker id; valid once it was ready
 	process *process.Node
+	old     bool // its process runs Options.FirstBinary
 }
 
 // listeners of a node, and their default ports, which it has in a namespace.
@@ -133,6 +139,9 @@ func (c *Cluster) flags(m *member) []string {
 			flags = append(flags, "--expect", strconv.Itoa(c.opts.Nodes))
 		}
 	}
+	if c.opts.Racks {
+		flags = append(flags, "--rack", m.name)
+	}
 	return append(flags, c.opts.Flags...)
 }
 
@@ -160,13 +169,38 @@ func (c *Cluster) Start(ctx context.Context, nodes ...int) error {
 // Launch starts a node that does not run and does not wait for it.
 func (c *Cluster) Launch(i int) error {
 	m := c.nodes[i]
-	command := []string{c.opts.Binary}
+	binary := c.opts.Binary
+	if m.old = c.opts.FirstBinary != "" && m.founder && m.process == nil; m.old {
+		binary = c.opts.FirstBinary
+	}
+	command := []string{binary}
 	if c.opts.Network != nil {
-		command = c.opts.Network.command(i, c.opts.Binary)
+		command = c.opts.Network.command(i, binary)
 	}
 	var err error
 	m.process, err = process.Start(c.ctx, process.Options{Command: command, Flags: c.flags(m)})
 	return err
+}
+
+// Outdated returns the members that have not been restarted since they ran Options.FirstBinary.
+func (c *Cluster) Outdated() []int {
+	return slices.DeleteFunc(c.Members(), func(i int) bool { return !c.nodes[i].old })
+}
+
+// Readdress gives a stopped node new Raft and gossip addresses, as a new machine has. Its Kafka and
+// admin addresses stay, like a pod's DNS name. A node in a network namespace keeps all addresses.
+func (c *Cluster) Readdress(i int) error {
+	if c.opts.Network != nil {
+		return nil
+	}
+	for _, listener := range []string{"raft", "gossip"} {
+		addr, err := process.FreeAddr(c.rng)
+		if err != nil {
+			return err
+		}
+		c.nodes[i].addrs[listener] = addr
+	}
+	return nil
 }
 
 // AwaitReady waits until nodes serve.

@@ -49,7 +49,7 @@ func (c *Cluster) secure(ctx context.Context) error {
 	}
 	trusted := x509.NewCertPool()
 	trusted.AppendCertsFromPEM(ca)
-	c.access = Access{TLS: &tls.Config{RootCAs: trusted}, User: made.User, Password: made.Password}
+	c.access = Access{TLS: &tls.Config{RootCAs: trusted}, User: made.User, Password: made.Password, CAFile: made.Authority}
 	c.opts.Flags = append(slices.Clone(c.opts.Flags), "--secure-bundle", made.Bundle, "--gossip-keys", l.file("gossip"),
 		"--cluster-tls-cert", l.file("node"), "--cluster-tls-key", l.file("node"), "--cluster-tls-ca", l.file("trusted"))
 	if l.authority, err = newAuthority(); err != nil {

@@ -40,11 +40,13 @@ type status struct {
 
 // description is what a run needs to know of GET /api/v1/cluster.
 type description struct {
-	Node       int32 `json:"node"`
-	Controller int32 `json:"controller"`
+	Node       int32  `json:"node"`
+	Controller int32  `json:"controller"`
+	Level      uint32 `json:"level"`
 	Nodes      []struct {
-		ID     int32 `json:"id"`
-		Fenced bool  `json:"fenced"`
+		ID       int32  `json:"id"`
+		Fenced   bool   `json:"fenced"`
+		MaxLevel uint32 `json:"max_level"`
 	} `json:"nodes"`
 	Shards []shard    `json:"shards"`
 	Moves  []struct{} `json:"moves"` // of partitions between shards

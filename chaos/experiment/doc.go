@@ -15,7 +15,8 @@
 //     are carried out here, those of the network by cluster.Network, and those inside of a
 //     node by its chaos agent. They follow from the scenario and a seed.
 //   - The workload is producers with different promises, a probe for each partition, a group
-//     whose members come and go, administrators, and clients with transactions.
+//     whose members come and go, administrators, clients with transactions, and writers of
+//     keyed topics with random configurations, whose replicas and backups are compared with a model.
 //   - The checker is packages history and metadata. Beside what clients were told it wants
 //     that all works again in time once the faults are over: see recover and Limits.
 //   - What came of it is a report.Report.

@@ -136,6 +136,9 @@ func runScenario(t *testing.T, s *scenario.Scenario, seed uint64) *report.Report
 		require.NotEmpty(t, r.Slots)
 		require.NotEmpty(t, r.Leads)
 		require.GreaterOrEqual(t, r.Reads, s.Nodes+1, "everything is read from the leaders, and without each of the nodes")
+		if s.Load.Keyed > 0 {
+			require.GreaterOrEqual(t, r.Keyed.Reads, 2*s.Load.Keyed*min(3, s.Nodes), "every replica is checked before and after the restarts")
+		}
 	}
 	return r
 }
@@ -187,15 +190,20 @@ func (s *totals) String() string {
 		s.runs, episodes, len(s.faults), s.records, list.String())
 }
 
-// shorten makes a scenario's time and the pauses between its faults short.
+// shorten makes a scenario's time and the pauses between its faults short. Keyed topics get five
+// times as long, because the cleaner runs only every 15 s.
 func shorten(s *scenario.Scenario) {
-	factor := float64(*shortFor) / float64(s.Duration)
-	s.Duration = scenario.Duration(*shortFor)
+	length, longestFault := *shortFor, time.Second
+	if s.Load.Keyed > 0 {
+		length, longestFault = 5*length, 5*longestFault
+	}
+	factor := float64(length) / float64(s.Duration)
+	s.Duration = scenario.Duration(length)
 	for i := range s.Faults {
 		f := &s.Faults[i]
 		f.First = scenario.Duration(float64(f.First) * factor)
 		f.Every = max(scenario.Duration(float64(f.Every)*factor), min(f.Every, scenario.Duration(time.Second)))
-		f.For.Min, f.For.Max = min(f.For.Min, time.Second), min(f.For.Max, time.Second)
+		f.For.Min, f.For.Max = min(f.For.Min, longestFault), min(f.For.Max, longestFault)
 	}
 }
 
@@ -272,6 +280,32 @@ wait $node
 	require.Equal(t, history.Unclean, r.Violations[0].Kind)
 	require.Contains(t, r.Violations[0].Detail, "too late")
 	require.Equal(t, 2, r.Reads, "all is read after it, too")
+}
+
+// Goal: an upgrade run forms the cluster with the older binary, restarts it with the new one and
+// raises the feature level. Method: the older binary is a script that logs its starts.
+func TestAnUpgradeRun(t *testing.T) {
+	s := parse(t, `
+name: upgrade
+breaks: the node is restarted.
+nodes: 1
+duration: 1s
+load: {consumers: 0}
+faults: [{fault: roll-restart, for: 10ms}]
+`)
+	o := options(t, s, *seed)
+	o.UpgradeFrom = filepath.Join(t.TempDir(), "older")
+	script := fmt.Sprintf("#!/bin/sh\necho started >>\"$0.log\"\nexec %s \"$@\"\n", o.Binary)
+	require.NoError(t, os.WriteFile(o.UpgradeFrom, []byte(script), 0o700))
+	var log strings.Builder
+	o.Logf = func(format string, args ...any) { fmt.Fprintf(&log, format+"\n", args...) }
+	r, err := experiment.Run(t.Context(), o)
+	require.NoError(t, err)
+	require.Empty(t, r.Violations)
+	require.Contains(t, log.String(), "the cluster is at feature level")
+	starts, err := os.ReadFile(o.UpgradeFrom + ".log")
+	require.NoError(t, err)
+	require.Equal(t, "started\n", string(starts))
 }
 
 // Goal: a cluster that does not form, and a fault that no node knows, are errors,

@@ -52,7 +52,7 @@ func (r *runner) faults(ctx context.Context) error {
 			return err
 		}
 		switch {
-		case r.enough():
+		case r.enough() || r.halted:
 			r.opts.Logf("the faults end after %v of %v", time.Since(began).Round(time.Second), time.Duration(r.s.Duration))
 			return r.heal(ctx)
 		case ending != nil:
@@ -62,7 +62,7 @@ func (r *runner) faults(ctx context.Context) error {
 				return err
 			}
 		case !next.Before(over):
-			if slices.ContainsFunc(r.active, r.outliving) {
+			if r.replacingBinaries() || slices.ContainsFunc(r.active, r.outliving) {
 				over = time.Now().Add(outliveInterval)
 				continue
 			}
@@ -146,9 +146,10 @@ func (r *runner) look(ctx context.Context) error {
 		return nil
 	}
 	r.mend(ctx)
-	if err := r.retire(ctx); err != nil {
+	if err := errors.Join(r.retire(ctx), r.roll(ctx)); err != nil {
 		return err
 	}
+	r.upgrade()
 	for _, i := range r.members() {
 		n := &r.nodes[i]
 		if n.stopped || r.cluster.Check(i) == nil {
@@ -265,6 +266,12 @@ func numbers(nodes []int) string {
 func (r *runner) choose(ctx context.Context, e *scenario.Event) (nodes []int, why string) {
 	if e.Fault.Fault == scenario.Join && !e.Fault.Injected() {
 		return nil, ""
+	}
+	if e.Fault.Rolls() || e.Fault.Fault == scenario.Backup {
+		return r.members(), ""
+	}
+	if r.rollout != nil && (e.Fault.Disables() || e.Fault.Forgets()) {
+		return nil, "a rollout is in progress"
 	}
 	var up, partial []int
 	down := 0
@@ -405,6 +412,12 @@ func (r *runner) strike(ctx context.Context, h *happening) error {
 		r.nodes[h.nodes[0]].leaving = true
 	case scenario.LoseLog, scenario.LoseDisk, scenario.SetBack:
 		return r.forget(h.nodes[0], &h.Event)
+	case scenario.Corrupt:
+		return r.corrupt(h)
+	case scenario.Backup:
+		return r.startBackup()
+	case scenario.RollRestart, scenario.RollDisks, scenario.RollNodes:
+		return r.startRollout(&h.Event)
 	}
 	return nil
 }
@@ -501,6 +514,9 @@ func (r *runner) heal(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := r.endRollout(ctx); err != nil {
+		return err
+	}
 	for _, i := range r.members() {
 		if err := r.call(ctx, r.admin[i], "DELETE", "/api/v1/chaos/faults", nil, nil); err != nil {
 			r.opts.Logf("node %d is not told to end its faults: %v", i, err) // it is starting: it has none
@@ -520,6 +536,7 @@ func (r *runner) recover(ctx context.Context, healed time.Time) error {
 		{"all partitions are written to", time.Duration(r.s.Limits.Resume), func(ctx context.Context) error { return r.awaitWrites(ctx, healed, limit) }},
 		{"nodes are ready", limit, r.allReady},
 		{"all nodes are whole", limit, r.allWhole},
+		{"the cluster is upgraded", limit, r.upgraded},
 		{"all nodes know the same leaders", limit, r.sameLeaders},
 		{"nothing is found wrong", limit, r.sound},
 		{"leaders and bytes are even", limit, r.even},

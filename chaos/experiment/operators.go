@@ -117,14 +117,7 @@ func (r *runner) retire(ctx context.Context) error {
 	return nil
 }
 
-func (c *chore) finished() bool {
-	select {
-	case <-c.done:
-		return true
-	default:
-		return false
-	}
-}
+func (c *chore) finished() bool { return closed(c.done) }
 
 // unfinished returns the changes that are not done yet.
 func (r *runner) unfinished() error {
@@ -154,6 +147,9 @@ func (r *runner) move(ctx context.Context, draw uint64) error {
 		}
 	}
 	partitions := r.target.Partitions()
+	if r.keyed != nil {
+		partitions = append(partitions, r.keyed.target.Partitions()...)
+	}
 	p := partitions[rng.IntN(len(partitions))]
 	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()

@@ -24,6 +24,9 @@ type Options struct {
 	Only []int
 	// Binary is the built program.
 	Binary string
+	// UpgradeFrom is an older binary that forms the cluster. Every restart uses Binary, and the
+	// feature level is raised once all nodes run it.
+	UpgradeFrom string
 	// Dir holds the nodes' data. Default: a temporary directory that is removed.
 	Dir string
 	// Bootstrap and Admin are the addresses of a running cluster to break, instead
@@ -50,6 +53,13 @@ type runner struct {
 	cons   *consumers
 	topics *topics
 	txns   *transactions // nil without
+	keyed  *keyed        // nil without
+
+	backups   *backups // nil before the first one
+	rollout   *rollout // nil unless one is in progress
+	halted    bool     // a rollout is stuck, so the cluster will not recover
+	flipped   []flippedByte
+	upgrading bool // the feature level is being raised, or was
 
 	cluster *cluster.Cluster // nil for a running one
 	access  *cluster.Access  // to its nodes
@@ -154,7 +164,8 @@ func (r *runner) form(ctx context.Context) error {
 		r.opts.Logf("starting %d nodes", r.s.Nodes)
 		r.cluster, err = cluster.Form(ctx, cluster.Options{
 			Binary: r.opts.Binary, Dir: r.opts.Dir, Nodes: r.s.Nodes, Seed: r.opts.Seed ^ uint64(time.Now().UnixNano()), // ports are no part of the schedule
-			Network: r.net, Locked: r.s.Locked, Flags: append([]string{"--chaos", "--log-level", "warn"}, r.s.Flags...),
+			Network: r.net, Locked: r.s.Locked, Racks: r.s.Load.Keyed > 0, FirstBinary: r.opts.UpgradeFrom,
+			Flags: append([]string{"--chaos", "--log-level", "warn"}, r.s.Flags...),
 		})
 		if err != nil {
 			return err
@@ -176,6 +187,9 @@ func (r *runner) form(ctx context.Context) error {
 func (r *runner) meet(ctx context.Context) error {
 	if r.s.Locked {
 		return fmt.Errorf("scenario %s needs a locked cluster, which only the run itself can start", r.s.Name)
+	}
+	if r.s.Load.Keyed > 0 || r.opts.UpgradeFrom != "" {
+		return fmt.Errorf("scenario %s: keyed topics and upgrades need a cluster that the run starts itself", r.s.Name)
 	}
 	for i := range r.s.Faults {
 		if f := &r.s.Faults[i]; !f.Injected() && f.Fault != scenario.Transfer {
@@ -202,6 +216,10 @@ func (r *runner) work(ctx context.Context) error {
 	}
 	if err := r.faults(ctx); err != nil {
 		return err
+	}
+	if r.halted {
+		r.scanLogs()
+		return nil
 	}
 	r.cons.calm.Store(true)
 	healed := time.Now()
@@ -241,8 +259,14 @@ func (r *runner) startClients(ctx context.Context) error {
 		r.topics.start(ctx, r.opts.Seed)
 	}
 	if n := r.s.Load.Transactions; n > 0 {
-		r.txns = &transactions{refused: &r.prod.refused}
+		r.txns = &transactions{refused: &r.prod.refused, stableLimit: time.Duration(r.s.Limits.Stable)}
 		if err := r.txns.start(ctx, r.target, n, r.opts.Seed); err != nil {
+			return err
+		}
+	}
+	if n := r.s.Load.Keyed; n > 0 {
+		r.keyed = &keyed{refused: &r.prod.refused, found: findings{logf: r.opts.Logf}}
+		if err := r.keyed.start(ctx, r.target, n, r.opts.Seed); err != nil {
 			return err
 		}
 	}
@@ -375,6 +399,13 @@ func (r *runner) close(ctx context.Context) {
 	for _, c := range r.chores {
 		c.cancel()
 		<-c.done
+	}
+	if r.backups != nil {
+		r.backups.cancel()
+		<-r.backups.done
+	}
+	if r.keyed != nil {
+		r.keyed.close()
 	}
 	if r.topics != nil {
 		r.topics.close()

@@ -24,6 +24,7 @@ type transactions struct {
 	h             *history.Transactions
 	refused       *refusals
 	group         string
+	stableLimit   time.Duration // how long after the last fault a transaction may hold back readers
 
 	ctx     context.Context //nolint:containedctx // the copiers' lifetime
 	stop    context.Context //nolint:containedctx // ends the writing
@@ -42,8 +43,6 @@ const (
 	txnLife = 10 * time.Second
 	// txnPause is the time between two transactions of a writer.
 	txnPause = 20 * time.Millisecond
-	// stableLimit is how long after the last fault a transaction may hold back readers.
-	stableLimit = 15 * time.Second
 	// endLimit bounds the end of a transaction: a client that is not answered begins anew.
 	endLimit = 30 * time.Second
 )
@@ -199,7 +198,7 @@ func (x *transactions) topics() []string {
 // now, or altogether if no client is at work.
 func (x *transactions) settle(ctx context.Context, working bool) []history.Violation {
 	began := time.Now()
-	bounded, cancel := context.WithTimeout(ctx, stableLimit)
+	bounded, cancel := context.WithTimeout(ctx, x.stableLimit)
 	defer cancel()
 	cl, err := x.input.Client()
 	if err != nil {

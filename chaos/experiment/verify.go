@@ -20,7 +20,11 @@ const (
 // with the logs: as the present leaders have them, and as each of the nodes has them while
 // another one is stopped.
 func (r *runner) verify(ctx context.Context) error {
+	r.finalBackup(ctx)
 	r.out.Gaps = r.measureGaps()
+	if r.keyed != nil {
+		r.keyed.finish(flushLimit)
+	}
 	if err := r.finishProducers(ctx); err != nil {
 		return err
 	}
@@ -38,6 +42,7 @@ func (r *runner) verify(ctx context.Context) error {
 		}
 	}
 	r.cons.close()
+	r.verifyReplicas(ctx)
 	r.scanLogs()
 	if r.stuck() {
 		return nil // reading would not get on either
@@ -53,6 +58,7 @@ func (r *runner) verify(ctx context.Context) error {
 			return err
 		}
 	}
+	r.verifyReplicas(ctx) // every node has restarted since the first time
 	r.scanLogs()
 	return nil
 }
@@ -194,6 +200,10 @@ func (r *runner) summarize() {
 	out.Counts = r.h.Counts()
 	if out.Reads == 0 { // the logs could not be read: what clients noticed still counts
 		out.Violations = r.h.Noted()
+	}
+	if r.keyed != nil {
+		out.Keyed = new(r.keyed.h.Counts())
+		out.Violations = append(r.keyed.found.take(), out.Violations...)
 	}
 	out.Violations = append(r.extra, out.Violations...)
 	if out.Counts.Acked < r.s.Limits.MinRecords {

@@ -44,7 +44,7 @@ func TestSimulationFindsBugs(t *testing.T) {
 // Goal: so does the checker of chaos runs. Method: a program with a bug in it is broken by the scenario
 // that must find it.
 func TestScenariosFindBugs(t *testing.T) {
-	overlay := overlayOf(t, switchedOn(t, slices.Concat(errorAsSuccess, running)))
+	overlay := overlayOf(t, switchedOn(t, slices.Concat(errorAsSuccess, running, deployed)))
 	if !*chaos {
 		return
 	}
@@ -57,6 +57,8 @@ func TestScenariosFindBugs(t *testing.T) {
 		{"error-as-success", "network-cut-both-ways", []history.Kind{history.Lost, history.AckTwice}},
 		{"duplicate-appended", "connections-killed-and-slow", []history.Kind{history.Duplicate}},
 		{"commit-forgotten", "whole-cluster-killed", []history.Kind{history.CommitBack, history.WrongResume}},
+		// Once every disk is empty, the cluster either restarts its logs or never becomes ready again.
+		{"ready-with-new-disk", "nodes-replaced-by-readiness", []history.Kind{history.Lost, history.AckTwice, history.Stuck}},
 	} {
 		t.Run(c.bug, func(t *testing.T) {
 			t.Setenv("PLANTED_BUG", c.bug)

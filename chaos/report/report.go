@@ -32,6 +32,8 @@ type Report struct {
 	Maybe      int                 `json:"indeterminate"` // records that failed and are in the logs all the same: allowed
 	Events     []Event             `json:"events"`
 	Violations []history.Violation `json:"violations"`
+	// Keyed shows what the topics with random configurations went through; nil without them.
+	Keyed *history.KeyedCounts `json:"keyed,omitempty"`
 	// Limited tells that the producers stopped early, because there were as many
 	// records as the checker has room for.
 	Limited bool `json:"limited"`

@@ -26,6 +26,10 @@ func (r *Report) Text(w io.Writer) {
 	if r.Counts.Failed > 0 {
 		text.Fprintf(w, "  failed    %d records were reported as failed, %d of them were written all the same (allowed)\n", r.Counts.Failed, r.Maybe)
 	}
+	if k := r.Keyed; k != nil {
+		text.Fprintf(w, "  keyed     %d records, %d removed by compaction (%d expired tombstones), %d trims; %d replica reads and %d backups checked\n",
+			k.Writes, k.Compacted, k.Expired, k.Trims, k.Reads, k.Backups)
+	}
 	text.Fprintf(w, "  faults    %s\n", r.faultsText())
 	text.Fprintf(w, "  gaps      partitions not writable: median %v, p99 %v, longest %v (%s)\n",
 		ms(r.Gaps.Median), ms(r.Gaps.P99), ms(r.Gaps.Longest), r.Gaps.Where)

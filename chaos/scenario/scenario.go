@@ -60,6 +60,10 @@ type Load struct {
 	// Transactions is how many clients write transactions, and how many copy what is
 	// committed, each record once. Default: none. The cluster needs level 2.
 	Transactions int `yaml:"transactions" json:"transactions,omitempty"`
+	// Keyed is the number of topics whose configuration is drawn from the seed: compaction,
+	// timestamps and segment sizes. Clients overwrite and delete their keys, inside and outside of
+	// transactions, and trim them. Every replica is compared with a model. Default: none.
+	Keyed int `yaml:"keyed" json:"keyed,omitempty"`
 	// Admin creates, describes and deletes topics all the time.
 	Admin bool `yaml:"admin" json:"admin,omitempty"`
 	// Patient leaves the clients' own times between retries as they are. Else they come
@@ -78,6 +82,9 @@ type Limits struct {
 	// Recover is the longest time until everything works again, once all is
 	// healed, and until a node that has lost data has them again. Default 60 s.
 	Recover Duration `yaml:"recover" json:"recover"`
+	// Stable is the longest time for which a transaction may hold back read_committed consumers
+	// after the last fault. Default 15 s.
+	Stable Duration `yaml:"stable" json:"stable"`
 	// Sound asks that 'chronik doctor check' finds nothing wrong any more then.
 	Sound bool `yaml:"sound" json:"sound,omitempty"`
 	// Even asks that leaders and bytes are spread evenly over the nodes then.
@@ -143,6 +150,15 @@ const (
 	LoseDisk = "lose-disk" // it has a new, empty disk
 	SetBack  = "set-back"  // it has its data of an earlier stop
 
+	Corrupt = "corrupt" // a byte of a sealed segment is flipped; --scrub-interval decides when the node notices
+	Backup  = "backup"  // the keyed and transactional topics are backed up, restored and checked
+
+	// An orchestrator stops one node after the other, each for the fault's time, and takes the next
+	// as soon as all return 200 at /ready. No other fault takes a node down meanwhile.
+	RollRestart = "roll-restart" // each node returns with its data
+	RollDisks   = "roll-disks"   // each node returns with an empty disk
+	RollNodes   = "roll-nodes"   // each node returns with an empty disk and new peer addresses
+
 	// Packets are lost between machines, which the nodes are then: each has a network namespace.
 	// Clients still reach a node that others do not.
 	Isolate = "isolate" // the node and the others do not hear each other
@@ -158,6 +174,7 @@ var networkFaults = []string{Isolate, Mute, Deafen, Part, Far}
 // nodeFaults are those without a target.
 var nodeFaults = append([]string{
 	Kill, Pause, Stop, Join, Transfer, Drain, Replace, Rebalance, Move, Retire, ExchangeKeys, LoseLog, LoseDisk, SetBack,
+	Corrupt, Backup, RollRestart, RollDisks, RollNodes,
 }, networkFaults...)
 
 // Network tells if the scenario needs a network that the run carries itself.
@@ -172,6 +189,11 @@ func (f *Fault) OfNetwork() bool { return !f.Injected() && slices.Contains(netwo
 // must stay up.
 func (f *Fault) Forgets() bool {
 	return !f.Injected() && slices.Contains([]string{LoseLog, LoseDisk, SetBack}, f.Fault)
+}
+
+// Rolls reports whether the fault is a rollout over all nodes.
+func (f *Fault) Rolls() bool {
+	return !f.Injected() && slices.Contains([]string{RollRestart, RollDisks, RollNodes}, f.Fault)
 }
 
 // Injected tells if the fault is one that a node's chaos agent carries out.
@@ -320,6 +342,9 @@ func (s *Scenario) fill() {
 	if s.Limits.Resume == 0 {
 		s.Limits.Resume = s.Limits.Recover
 	}
+	if s.Limits.Stable == 0 {
+		s.Limits.Stable = Duration(15 * time.Second)
+	}
 	if s.Limits.MinRecords == 0 {
 		s.Limits.MinRecords = 100
 	}
@@ -344,6 +369,7 @@ const (
 	clientsMax   = 1024
 	partitionMax = 10_000
 	eventsMax    = 10_000
+	keyedMax     = 100
 )
 
 var nameForm = regexp.MustCompile(`^[a-z0-9]+(-[a-z0-9]+)*$`)
@@ -391,6 +417,8 @@ func (l *Load) check() error {
 	switch {
 	case l.Transactions < 0:
 		return fmt.Errorf("%d clients of transactions", l.Transactions)
+	case l.Keyed < 0 || l.Keyed > keyedMax:
+		return fmt.Errorf("load.keyed is %d; it must be 0 to %d", l.Keyed, keyedMax)
 	case clients > clientsMax:
 		return fmt.Errorf("%d clients are more than %d", clients, clientsMax)
 	case *l.Producers+*l.Synchronous+*l.Plain+*l.Once == 0:
@@ -409,6 +437,10 @@ func (f *Fault) check(s *Scenario) error {
 		return fmt.Errorf("without a target it is one of %s", strings.Join(nodeFaults, ", "))
 	case f.Fault == ExchangeKeys && !f.Injected() && !s.Locked:
 		return errors.New("it needs a locked cluster")
+	case f.Fault == Backup && !f.Injected() && s.Load.Keyed == 0:
+		return errors.New("it needs topics to back up; set load.keyed")
+	case slices.Contains([]string{Corrupt, RollDisks, RollNodes}, f.Fault) && !f.Injected() && s.Nodes < 3:
+		return errors.New("it destroys data of a node, so it needs at least 3 nodes")
 	case f.First < 0 || f.Every < 0 || f.Times < 0:
 		return errors.New("first, every and times must not be negative")
 	case f.Every == 0 && f.Times > 1:

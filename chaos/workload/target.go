@@ -27,6 +27,8 @@ type Target struct {
 	Seeds []string
 	// Topics and their numbers of partitions.
 	Topics map[string]int32
+	// Configs are the configurations of the topics that do not use the defaults.
+	Configs map[string]map[string]string
 	// Factor is the topics' replication factor.
 	Factor int16
 	// Patient leaves the clients' own times between retries as they are. Else
@@ -82,7 +84,11 @@ func (t *Target) Create(ctx context.Context) error {
 	}
 	defer cl.Close()
 	for _, topic := range t.Names() {
-		if _, err := kadm.NewClient(cl).CreateTopic(ctx, t.Topics[topic], t.Factor, nil, topic); err != nil {
+		configs := make(map[string]*string)
+		for key, value := range t.Configs[topic] {
+			configs[key] = &value
+		}
+		if _, err := kadm.NewClient(cl).CreateTopic(ctx, t.Topics[topic], t.Factor, configs, topic); err != nil {
 			return fmt.Errorf("create topic %s: %w", topic, err)
 		}
 	}

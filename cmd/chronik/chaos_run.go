@@ -35,6 +35,7 @@ type runFlags struct {
 	duration         time.Duration
 	bootstrap, admin []string
 	keep, out        string
+	upgradeFrom      string
 	quiet, locked    bool
 	enough           <-chan struct{} // closed when somebody wants no more faults
 }
@@ -45,6 +46,7 @@ func (f *runFlags) add(cmd *cobra.Command) {
 	fl.DurationVar(&f.duration, "duration", 0, "of the faults, instead of the scenario's")
 	fl.StringVar(&f.keep, "data-dir", "", "`directory` for the nodes' data, which stays (default: a temporary one)")
 	fl.BoolVar(&f.locked, "locked", false, "encrypt all connections and have everybody log in, as with 'chronik secure init'")
+	fl.StringVar(&f.upgradeFrom, "upgrade-from", "", "older chronik `file` that forms the cluster; restarts use this binary, then the feature level is raised")
 	fl.BoolVarP(&f.quiet, "quiet", "q", false, "print only the outcome")
 }
 
@@ -98,6 +100,9 @@ func (f *runFlags) options(name string, s *scenario.Scenario, log io.Writer) (ex
 	if f.locked {
 		command = append(command, "--locked")
 	}
+	if f.upgradeFrom != "" {
+		command = append(command, "--upgrade-from", f.upgradeFrom)
+	}
 	for _, list := range []struct {
 		flag   string
 		values []string
@@ -108,7 +113,8 @@ func (f *runFlags) options(name string, s *scenario.Scenario, log io.Writer) (ex
 	}
 	began := time.Now()
 	return experiment.Options{
-		Scenario: s, Seed: f.seed, Only: f.faults, Enough: f.enough, Binary: self, Dir: f.keep, Bootstrap: f.bootstrap, Admin: f.admin, Command: strings.Join(command, " "),
+		Scenario: s, Seed: f.seed, Only: f.faults, Enough: f.enough, Binary: self, UpgradeFrom: f.upgradeFrom, Dir: f.keep,
+		Bootstrap: f.bootstrap, Admin: f.admin, Command: strings.Join(command, " "),
 		Logf: func(format string, args ...any) {
 			if !f.quiet {
 				text.Fprintf(log, "%7.1fs  %s\n", time.Since(began).Seconds(), fmt.Sprintf(format, args...))
@@ -132,6 +138,8 @@ offsets that show two records, also on two nodes; polls that skip or go back; hi
 watermarks and committed offsets that go back; topics that are not as told; partitions
 not writable for too long; nodes that end by themselves or log a bug; requests without
 an answer. A record that was reported as failed and is there all the same is counted.
+Scenarios with keyed topics also compare each replica and each restored backup with a
+model: no deleted key returns, no latest value is missing, no aborted record is read.
 
 A failing run prints the command that repeats it. The same scenario and seed make
 the same schedule; --faults keeps only some of its events. --out writes report.html,
@@ -147,6 +155,7 @@ started with --chaos. Scenarios that kill, pause or add nodes cannot be used the
 timeline, leaders and more. Exit code 1 if something was found.`,
 		Example: `  chronik chaos run leader-killed --seed 7 --out /tmp/report
   chronik chaos run leader-killed --seed 7 --faults 1,4
+  chronik chaos run rolling-upgrade --upgrade-from /usr/bin/chronik
   chronik chaos run my.yaml --bootstrap h1:9092 --admin h1:9644,h2:9644,h3:9644`,
 		Args: args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, names []string) error {

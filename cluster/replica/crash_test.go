@@ -177,7 +177,7 @@ func arrival(rng *rand.Rand, n int) []entry.Item {
 
 func transactional(producer int64) []byte {
 	b := batch.NewBuilder(batch.Options{Transactional: true, Producer: &batch.Producer{ID: producer, BaseSequence: -1}})
-	if err := b.Append(0, nil, []byte("open")); err != nil {
+	if err := b.Append(1, nil, []byte("open")); err != nil {
 		panic(err)
 	}
 	out, err := b.Build()
@@ -261,7 +261,7 @@ func script(rng *rand.Rand, n int) []raft.Entry {
 func someBatch(rng *rand.Rand) []byte {
 	b := batch.NewBuilder(batch.Options{})
 	for range 1 + rng.IntN(3) {
-		if err := b.Append(0, nil, make([]byte, rng.IntN(900))); err != nil {
+		if err := b.Append(1, nil, make([]byte, rng.IntN(900))); err != nil {
 			panic(err)
 		}
 	}

@@ -30,7 +30,9 @@ func TestRepairRebuildsCorruptCheckpoints(t *testing.T) {
 		raw[len(raw)/2] ^= 1
 		require.NoError(t, os.WriteFile(file, raw, 0o600))
 	}
-	run := func(args ...string) result { return runCommand(t, command(t, nil, append(args, "--data-dir", dir)...), "") }
+	run := func(args ...string) result {
+		return runCommand(t, command(t, nil, append(args, "--data-dir", dir)...), "")
+	}
 
 	require.Contains(t, run("doctor", "repair", "--dry-run").ok(t).out, "nothing is lost")
 	const anyPort = "127.0.0.1:0"

@@ -244,10 +244,10 @@ groups:
           summary: "{{ $labels.instance }} reports conflicting settings"
           description: "Nodes share an address or a name, cluster names differ, or --memory is above the limit. 'chronik doctor check' names the setting."
       - alert: ChronikCompactionStuck
-        expr: chronik_compaction_stuck_partitions > 0
+        expr: chronik_doctor_found{kind="stuck-compaction"} > 0
         labels: {severity: yellow}
         annotations:
-          summary: "Compaction of {{ $value }} partitions on {{ $labels.instance }} makes no progress"
+          summary: "Compaction on {{ $labels.instance }} makes no progress"
           description: "They grow, and deleted values stay. 'chronik doctor check' names the partitions and the cause."
       - alert: ChronikCertificateExpires
         expr: chronik_doctor_found{kind="certificate"} > 0

@@ -71,11 +71,11 @@ func (l *Log) loadLocked(anyway bool) (*layout, error) {
 		}
 	}
 	target = max(target, end)
-	at := l.ckptStart.Load()
+	var at int64 // not the log start: that may be inside a batch, where no extent can be cut
 	if n := len(segs); n > 0 {
-		at = max(at, segs[n-1].end)
+		at = segs[n-1].end
 	}
-	if v.files != nil && at < target {
+	if v.files != nil && max(at, l.ckptStart.Load()) < target {
 		next.spill = slices.Concat(l.fill(v.files.spare, at, target), next.spill)
 	}
 	if !l.complete(next) {

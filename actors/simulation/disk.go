@@ -36,6 +36,7 @@ type mount struct {
 
 func (n *node) mountDisk() {
 	w := n.w
+	n.mem.SetClock(w.sim.Now)
 	n.fs = vfs.NewFault(n.mem.Boot())
 	n.refuseReads()
 	// A node that has to note who it is cannot do without room, and says so.

@@ -1,8 +1,6 @@
 package partlog
 
 import (
-	"time"
-
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
@@ -67,11 +65,11 @@ func (v *View) endsUntimed() bool {
 // outlived reports whether segment.ms ends the reopened segment before b although their
 // timestamps cannot be compared. Time is divided into periods of segment.ms, and a segment
 // takes the writes of one period. That needs no creation time, so it holds across restarts.
-// It uses the machine's clock, because the file system does.
+// It uses the file system's clock.
 func (w *segmentWriter) outlived(b batch.Batch) bool {
 	if w.x.size == 0 || hasTime(w.seg.firstTs) && hasTime(b.MaxTimestamp()) {
 		return false
 	}
 	written := vfs.Modified(w.e.f)
-	return written > 0 && written/w.roll.Millis != time.Now().UnixMilli()/w.roll.Millis
+	return written > 0 && written/w.roll.Millis != vfs.Now(w.e.f)/w.roll.Millis
 }

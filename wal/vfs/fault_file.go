@@ -19,6 +19,8 @@ func (f *faultFile) forget() { Forget(f.inner) }
 
 func (f *faultFile) modified() int64 { return Modified(f.inner) }
 
+func (f *faultFile) now() int64 { return Now(f.inner) }
+
 func (f *faultFile) ReadAt(b []byte, off int64) (int, error) {
 	v := f.fs.before(OpRead, f.Name())
 	if v.dead {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 )
 
 // ErrCrashed is returned by everything that was opened before a crash, and
@@ -38,6 +39,7 @@ type Mem struct {
 	capacity   int64 // bytes
 	cow        bool  // see SetCopyOnWrite
 	src        *rand.PCG
+	clock      func() time.Time // see SetClock
 }
 
 // memCapacity is the size of a new disk in bytes. It is more than any test
@@ -101,6 +103,7 @@ func (m *Mem) Create(name string) (File, error) {
 		m.usedPages -= int64(len(node.current.table))
 		node.do(fileOp{kind: opTruncate})
 	}
+	node.modified = m.nowMs()
 	return m.handle(node, name, true), nil
 }
 

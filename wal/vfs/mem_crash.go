@@ -106,6 +106,7 @@ func (m *Mem) Clone() *Mem {
 		capacity:  m.capacity,
 		cow:       m.cow,
 		src:       &src,
+		clock:     m.clock,
 	}
 	copies := make(map[*memNode]*memNode)
 	c.root = cloneNode(m.root, copies)
@@ -128,7 +129,7 @@ func cloneNode(node *memNode, copies map[*memNode]*memNode) *memNode {
 	if c := copies[node]; c != nil {
 		return c
 	}
-	c := &memNode{links: node.links}
+	c := &memNode{links: node.links, modified: node.modified}
 	copies[node] = c
 	if node.dir == nil {
 		c.current, c.durable = node.current.clone(), node.durable.clone()

@@ -73,6 +73,7 @@ func (f *memFile) writeAt(b []byte, off int64) (int, error) {
 	if len(b) > 0 {
 		f.fs.usedPages += f.node.current.missing(off, int64(len(b)))
 		f.node.do(fileOp{kind: opWrite, off: off, data: b})
+		f.node.modified = f.fs.nowMs()
 	}
 	if full {
 		return len(b), pathError("write", f.name, syscall.ENOSPC)

@@ -12,6 +12,8 @@ type memNode struct {
 	links int // names in the current tree
 	open  int // handles
 
+	modified int64 // time of the last write in ms, see Mem.SetClock
+
 	current, durable *pages // file content; nil for a directory
 	pending          []fileOp
 	spare            []byte // of a write that is durable, for the next one's data

@@ -1,5 +1,7 @@
 package vfs
 
+import "time"
+
 // WriteBehind asks the platform to begin writing n bytes at off, which were written to
 // f before, to the disk, and to give up the memory in which it still has what precedes
 // them. It promises nothing and waits only while the disk takes no more; a later Sync
@@ -36,4 +38,12 @@ func Modified(f File) int64 {
 		return m.modified()
 	}
 	return 0
+}
+
+// Now returns the time that [Modified] would report after a write to f now. Goroutine-safe.
+func Now(f File) int64 {
+	if c, ok := f.(interface{ now() int64 }); ok {
+		return c.now()
+	}
+	return time.Now().UnixMilli()
 }

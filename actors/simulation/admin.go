@@ -111,6 +111,9 @@ func (a *admin) prepare(then func()) {
 		topics = append(topics,
 			topicSpec{handlers.TransactionsTopic, txnPartitions, compacted}, topicSpec{topicInput, topicPartitions, input}, topicSpec{topicCopies, topicPartitions, nil})
 	}
+	for _, h := range a.c.keyed.histories {
+		topics = append(topics, topicSpec{h.topic, 1, h.overrides()})
+	}
 	a.createAll(topics, then)
 }
 
@@ -220,10 +223,10 @@ func (a *admin) trim(index int32) {
 }
 
 // checkStart demands that no record has gone from the beginning of a partition unless somebody has
-// asked for it, or retention leaves enough.
+// asked for it, or retention leaves enough. [history.check] does that for the keyed workload.
 func (a *admin) checkStart(topic string, index int32, v *partlog.View) {
 	start := v.LogStart()
-	if start == 0 || topic == topicTrimmed && start <= a.trimmed[index] {
+	if start == 0 || topic == topicChangelog || topic == topicJournal || topic == topicTrimmed && start <= a.trimmed[index] {
 		return
 	}
 	var read partlog.Read

@@ -79,7 +79,7 @@ func (n *node) offsetsOf(partition uint64, v *partlog.View, when string) (offset
 	var read partlog.Read
 	defer read.Release()
 	for next := v.LogStart(); next < v.HighWatermark(); next = max(next+1, read.Next) {
-		if err := v.Read(&read, next, 8<<10, true, v.HighWatermark()); err != nil && !n.rotten.excuses(partition, next, err) {
+		if err := v.Read(&read, next, 8<<10, true, v.HighWatermark()); err != nil && !n.rotten.excuses(partition, next, err) && !n.rebuilds(partition, err) {
 			n.w.failf("%s: offset %d of %s, which no damage has hit, cannot be read%s: %v", n.name, next, n.PartitionName(partition), when, err)
 			return offsets
 		}

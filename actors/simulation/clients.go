@@ -9,6 +9,8 @@ import (
 	"chronik/actors/serve/handlers"
 	"chronik/actors/shards/commit"
 	"chronik/actors/shards/partition"
+	"chronik/cluster/topicconfig"
+	"chronik/protocol/batch"
 	"chronik/wal/partlog"
 )
 
@@ -23,6 +25,7 @@ type clients struct {
 	admin       *admin
 	ledger      *ledger
 	txns        *txnLedger
+	keyed       *keyed
 	ops         []*clientOp
 	conns       map[connKey]*conn
 	last        bool // the time of faults is over: waits have no timer
@@ -34,7 +37,7 @@ type connKey struct {
 }
 
 func newClients(w *world) *clients {
-	c := &clients{w: w, conns: make(map[connKey]*conn), ledger: newLedger(w), txns: newTxnLedger(w)}
+	c := &clients{w: w, conns: make(map[connKey]*conn), ledger: newLedger(w), txns: newTxnLedger(w), keyed: newKeyed(w)}
 	c.admin = newAdmin(c)
 	return c
 }
@@ -174,6 +177,13 @@ func (n *node) find(topic string, index int32) (*partition.Handle, *partlog.Log,
 	return h, l, nil
 }
 
+// stamp does what the Produce handler does for a topic with message.timestamp.type=LogAppendTime.
+func (n *node) stamp(topic string, b batch.Batch) {
+	if n.Image.Load().Topic(topic).Config.Timestamp == topicconfig.LogAppendTime {
+		b.SetLogAppendTime(n.Clock.Latest().UnixMilli())
+	}
+}
+
 // pick returns a node to ask about a partition: mostly the one that leads.
 func (c *clients) pick(topic string, index int32) *node {
 	w := c.w
@@ -240,7 +250,9 @@ func (c *clients) start() {
 		c.committers = append(c.committers, k)
 		c.w.sim.Go(k.name, k.turn)
 	}
-	if c.w.weather.transactions {
+	if c.w.weather.keyed != nil {
+		c.keyed.start()
+	} else if c.w.weather.transactions {
 		c.startTransactions()
 		c.w.begin(nil, topicReborn, 0, c.rebirths)
 	}

@@ -16,6 +16,12 @@
 // damaged files, which must cost only what they held (rot.go). After trouble with a disk a start is tried
 // on a copy of it (audit.go). Some runs wait for a rare state to strike in it (meetings.go).
 //
+// One seed in four has the keyed workload instead of the copiers (keyed.go): values, tombstones,
+// transactions and DeleteRecords on topics with a random configuration (keyed_config.go). Throughout the
+// run, each replica is read with read_committed and must be a valid compaction of the partition's
+// history (keyed_history.go, keyed_oracle.go). A drill then keeps one replica behind until the others
+// have removed tombstones, and follows with a repair, a snapshot or an interrupted move (keyed_drill.go).
+//
 // Then all faults end and the cluster has to become whole within a time. In some runs one fault
 // lasts, which the doctor has to name (findings.go); a single node gets a second one, and one of the
 // two is stopped (trial.go). Everything that clients were told is compared

@@ -24,7 +24,8 @@ func operated(x weather) bool            { return x.operate }
 func crashing(x weather) bool            { return x.crash }
 func refusing(x weather) bool            { return x.writes && x.crash }
 func cramped(x weather) bool             { return x.full && x.crash }
-func transacting(x weather) bool         { return x.transactions }
+func transacting(x weather) bool         { return x.transactions && x.keyed == nil }
+func withKeys(x weather) bool            { return x.keyed != nil }
 func besieged(by int) func(weather) bool { return func(x weather) bool { return x.siege == by } }
 
 // Goal: what was mended stays mended. Method: for each bug of chaos/planted, a seed that shows it. What
@@ -88,6 +89,10 @@ func TestNamedSeeds(t *testing.T) {
 		{"forgotten-read", 39, transacting},
 		{"pending-dropped", 244, transacting},
 		{"offsets-behind", 6, transacting},
+		{"deleted-key-returns-by-move", 7, withKeys},
+		{"deleted-key-returns", 11, withKeys},
+		{"rebuild-interrupted", 21, withKeys},
+		{"trimmed-abort", 12, withKeys},
 	})
 }
 

@@ -38,6 +38,7 @@ type node struct {
 	powered time.Time     // when it got its power
 	slow    time.Duration // that an fsync takes longer
 	full    bool          // its disk is, or nearly so
+	lagging bool          // its cleaner gets no time to run
 
 	drive
 	*process

@@ -37,7 +37,12 @@ type work struct{ n *node }
 
 // Go implements runtime.Work.
 func (x work) Go(name string, job func()) {
-	x.n.w.begin(x.n, name, x.n.w.delay(5*time.Millisecond), job)
+	x.n.w.begin(x.n, name, x.n.w.delay(5*time.Millisecond), func() {
+		for name == "cleaner" && x.n.lagging {
+			x.n.w.sleep(100 * time.Millisecond)
+		}
+		job()
+	})
 }
 
 // Await implements runtime.Work.

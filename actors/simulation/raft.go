@@ -22,6 +22,7 @@ type group struct {
 	replicas []*peer // by replica id, also those that are gone
 	term     uint64  // the last one that was given to a candidate
 	idle     int     // looks that found no leader that works
+	retains  bool    // no replica compacts its log, so that an absent one needs no snapshot
 }
 
 // logEntry is one entry; cmd is nil for the empty one that starts a term, and for a
@@ -451,6 +452,7 @@ func (p *peer) applyUpTo(index uint64) {
 	if p.gone {
 		return // the power has failed in the middle of it
 	}
+	p.g.w.clients.keyed.applied(p)
 	p.changed(changes)
 }
 
@@ -475,7 +477,7 @@ func (p *peer) compact(index uint64) {
 	if p.applied > p.disk.snap.Index {
 		p.disk.snap = wal.SnapshotRecord{Index: p.applied, StateIndex: p.lastCmd}
 	}
-	if target <= p.disk.base {
+	if target <= p.disk.base || p.g.retains {
 		return
 	}
 	p.g.w.counts["log compacted"]++

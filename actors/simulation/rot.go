@@ -39,6 +39,17 @@ func (d *damage) excuses(partition uint64, offset int64, err error) bool {
 	})
 }
 
+// rebuilds reports whether a read failed because the node is replacing all of a corrupt, compacted
+// partition. Until that completes, the partition has parts of two compactions and must not be read.
+func (n *node) rebuilds(partition uint64, err error) bool {
+	corrupt, ok := errors.AsType[*partlog.CorruptionError](err)
+	if !ok || n.rotten == nil || !slices.ContainsFunc(n.rotten.hit, func(s span) bool { return s.partition == partition }) {
+		return false
+	}
+	_, err = n.mem.Stat(path.Join(corrupt.Path, "rebuilding"))
+	return err == nil
+}
+
 // helped counts a question for records, and tells if it is answered. d may be nil.
 func (d *damage) helped() bool {
 	if d == nil || d.help < 0 {
@@ -51,10 +62,15 @@ func (d *damage) helped() bool {
 
 // rot has a bit flip in a file with records, or the file be gone, or unreadable. The node does not run.
 func (n *node) rot() {
+	kinds := [][]string{{".spill"}, {".log", ".kept", ".wal"}}[n.w.rng.IntN(2)]
+	n.rotOneOf(func(file string) bool { return slices.Contains(kinds, path.Ext(file)) })
+}
+
+// rotOneOf does that to one of the files that match.
+func (n *node) rotOneOf(matches func(file string) bool) {
 	w := n.w
-	kinds := [][]string{{".spill"}, {".log", ".kept", ".wal"}}[w.rng.IntN(2)]
 	files := slices.DeleteFunc(n.filesBelow(path.Join(dataDir, "replicas")), func(f string) bool {
-		return !slices.Contains(kinds, path.Ext(f)) || slices.Contains(n.scarred, f)
+		return !matches(f) || slices.Contains(n.scarred, f)
 	})
 	if len(files) == 0 {
 		return

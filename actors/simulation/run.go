@@ -80,7 +80,8 @@ func Run(seed uint64, opts Options) (Report, error) {
 	for _, what := range []string{
 		"power cut", "power cut of all", "node drained", "node removed", "isolation", "transfer", "slow disk", "message lost", "proposal dropped", "report lost",
 		"stop", "new disk", "log lost", "checkpoints lost", "old copy", "bit flipped", "file lost", "file unreadable", "start without room", "removal refused",
-		"other address", "disk nearly full", "clock set", "not ready", "disk full", "write refused", "message delayed", "actor killed",
+		"other address", "disk nearly full", "clock set", "not ready", "disk full", "write refused", "long absence", "cleaner stalled", "move interrupted",
+		"message delayed", "actor killed",
 	} {
 		r.Faults += w.counts[what]
 	}
@@ -203,6 +204,7 @@ func (w *world) heal() {
 	w.happens("faults end", nil, "")
 	if !w.until("the operator is done", func() bool { return !w.operator.busy }) ||
 		!w.soon("every shard has a leader that serves", leadsWithin, func() bool { return w.serves() == "" }) ||
+		!c.keyed.runDrill() ||
 		!w.until("every producer is done", c.settled) ||
 		!w.until("every transaction is done, and what is committed is copied", c.transacted) ||
 		!w.stable() ||
@@ -402,6 +404,8 @@ func (w *world) compare() {
 			switch p := (place{t.Name, part.Index}); t.Name {
 			case topicInput, topicCopies:
 				w.clients.txns.check(p, views, found)
+			case topicChangelog, topicJournal:
+				w.clients.keyed.checkFinal(p, views)
 			case topicTable:
 				w.clients.ledger.checkTable(p, views)
 			default:
@@ -410,4 +414,5 @@ func (w *world) compare() {
 		}
 	}
 	w.clients.txns.checkWhole(found)
+	w.clients.keyed.checkAcks()
 }

@@ -36,6 +36,7 @@ func TestSimulation(t *testing.T) {
 	for _, what := range []string{
 		"transactions committed", "transactions aborted", "transaction forgotten", "copier replaced", "records copied", "call doubled",
 		"topic deleted in a transaction", "call formation.promise", "node joined", "disk full", "write refused", "power cut in a job",
+		"replica compared with history", "records deleted within an open transaction", "compacted without a replica",
 		"checkpoint audited", "log file", "start without room",
 	} {
 		require.Positive(t, total[what], "no seed has: %s", what)

@@ -192,34 +192,43 @@ func (l *txnLedger) checkWhole(found map[uint64]int64) {
 // readCommitted reads as consumers do that read committed records, from an offset up to
 // another and not much more than maxBytes. It returns where to go on.
 func readCommitted(v *partlog.View, from, to int64, maxBytes int) (out []record, next int64, err error) {
+	next, err = eachCommitted(v, from, to, maxBytes, func(r batch.Record) error {
+		out = append(out, record{r.Offset, binary.BigEndian.Uint64(r.Value)})
+		return nil
+	})
+	return out, next, err
+}
+
+// eachCommitted is readCommitted with a callback for each record.
+func eachCommitted(v *partlog.View, from, to int64, maxBytes int, fn func(batch.Record) error) (next int64, err error) {
 	var read partlog.Read
 	defer read.Release()
 	for next = from; next < min(to, v.LastStable()); {
 		rows, err := v.ReadCommitted(&read, nil, next, maxBytes, true)
 		if err != nil {
-			return nil, next, err
+			return next, err
 		}
 		slices.SortFunc(rows, func(a, b batch.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
-		if out, err = appendCommitted(out, from, &read, rows); err != nil {
-			return nil, next, err
+		if err := filterAborted(from, &read, rows, fn); err != nil {
+			return next, err
 		}
 		if read.Next <= next {
-			return nil, next, partlog.ErrOffsetOutOfRange
+			return next, partlog.ErrOffsetOutOfRange
 		}
 		next = read.Next
 	}
-	return out, next, nil
+	return next, nil
 }
 
-// appendCommitted leaves out what the rows say is aborted. Like clients it goes by the
+// filterAborted calls fn for the records that the rows do not mark as aborted. Like clients it goes by the
 // producer ids alone: one is aborted from a row's first offset to its next abort marker.
-func appendCommitted(out []record, from int64, read *partlog.Read, rows []batch.AbortedTxn) ([]record, error) {
+func filterAborted(from int64, read *partlog.Read, rows []batch.AbortedTxn, fn func(batch.Record) error) error {
 	gone := make(map[int64]bool)
 	for _, buf := range read.Bufs {
 		for len(buf) > 0 {
 			b, rest, err := batch.Next(buf)
 			if err != nil {
-				return nil, err
+				return err
 			}
 			buf = rest
 			for len(rows) > 0 && rows[0].FirstOffset <= b.NextOffset()-1 {
@@ -229,7 +238,7 @@ func appendCommitted(out []record, from int64, read *partlog.Read, rows []batch.
 			if b.IsControl() {
 				m, err := batch.ParseMarker(b)
 				if err != nil {
-					return nil, err
+					return err
 				}
 				if !m.Commit {
 					delete(gone, b.ProducerID())
@@ -240,16 +249,16 @@ func appendCommitted(out []record, from int64, read *partlog.Read, rows []batch.
 				continue
 			}
 			for r, err := range batch.Records(b) {
-				if err != nil {
-					return nil, err
+				if err == nil && r.Offset >= from {
+					err = fn(r)
 				}
-				if r.Offset >= from {
-					out = append(out, record{r.Offset, binary.BigEndian.Uint64(r.Value)})
+				if err != nil {
+					return err
 				}
 			}
 		}
 	}
-	return out, nil
+	return nil
 }
 
 // stableWithin is how long after the last fault, and the end of all clients, a transaction

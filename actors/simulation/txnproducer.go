@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"encoding/binary"
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -101,27 +102,36 @@ func (x *txnProducer) begin() {
 // tries bounds how often a client sends something again before it gives a transaction up.
 const tries = 12
 
-// write has a partition take a batch; false if the transaction cannot go on.
+// write sends a batch with unique keys. It returns false if the transaction cannot continue.
 func (x *txnProducer) write(tp txnfsm.TopicPartition, values []uint64) bool {
-	if !x.modern && !x.add(tp) {
-		return false
-	}
-	w := x.c.w
-	var b batch.Builder
-	b.Reset(batch.Options{
-		Transactional: true, Producer: &batch.Producer{ID: x.self.ID, Epoch: x.self.Epoch, BaseSequence: x.seqs[tp]},
-	})
-	for _, value := range values {
-		unique := binary.BigEndian.AppendUint64(nil, value) // compaction keeps all that is committed
-		if err := b.Append(w.sim.Now().UnixMilli(), unique, unique); err != nil {
+	_, ok := x.send(tp, func(opts batch.Options) batch.Batch {
+		b := batch.NewBuilder(opts)
+		for _, value := range values {
+			unique := binary.BigEndian.AppendUint64(nil, value) // compaction keeps all that is committed
+			if err := b.Append(x.c.w.sim.Now().UnixMilli(), unique, unique); err != nil {
+				panic(err)
+			}
+		}
+		built, err := b.Build()
+		if err != nil {
 			panic(err)
 		}
+		return built
+	}, fmt.Sprint(values))
+	return ok
+}
+
+// send sends the batch that build returns; what names its records in the transaction's story. It
+// returns the base offset, or false if the transaction cannot continue.
+func (x *txnProducer) send(tp txnfsm.TopicPartition, build func(batch.Options) batch.Batch, what string) (int64, bool) {
+	if !x.modern && !x.add(tp) {
+		return 0, false
 	}
-	built, err := b.Build()
-	if err != nil {
-		panic(err)
-	}
-	x.seqs[tp] += int32(len(values))
+	w := x.c.w
+	built := build(batch.Options{
+		Transactional: true, Producer: &batch.Producer{ID: x.self.ID, Epoch: x.self.Epoch, BaseSequence: x.seqs[tp]},
+	})
+	x.seqs[tp] += built.NumRecords()
 	for range tries {
 		n := x.c.pick(tp.Topic, tp.Partition)
 		o, ok := x.c.call(x.name, n, time.Second+w.delay(time.Second), func(reply func(any)) {
@@ -131,19 +141,19 @@ func (x *txnProducer) write(tp txnfsm.TopicPartition, values []uint64) bool {
 		}).(outcome)
 		switch {
 		case !ok && w.rng.IntN(2) == 0:
-			x.txn.tell("%v-%d: records %d are not answered", tp.Topic, tp.Partition, values)
-			return false
+			x.txn.tell("%v-%d: records %s are not answered", tp.Topic, tp.Partition, what)
+			return 0, false
 		case !ok:
 		case o.e == nil:
-			x.txn.tell("%v-%d: records %d are at offset %d", tp.Topic, tp.Partition, values, o.res.BaseOffset)
-			return true
+			x.txn.tell("%v-%d: records %s are at offset %d", tp.Topic, tp.Partition, what, o.res.BaseOffset)
+			return o.res.BaseOffset, true
 		case !x.again(o.e.Code):
 			w.counts["transaction: "+o.e.Message]++
-			x.txn.tell("%v-%d: records %d are refused: %s", tp.Topic, tp.Partition, values, o.e.Message)
-			return false
+			x.txn.tell("%v-%d: records %s are refused: %s", tp.Topic, tp.Partition, what, o.e.Message)
+			return 0, false
 		}
 	}
-	return false
+	return 0, false
 }
 
 // produce does what a request handler does for a transactional batch.
@@ -158,6 +168,7 @@ func (x *txnProducer) produce(n *node, tp txnfsm.TopicPartition, b batch.Batch, 
 		reply(outcome{e: e})
 		return
 	}
+	n.stamp(tp.Topic, b)
 	o := x.c.newOp(n, reply)
 	o.Batch, o.Timeout, o.Flags, o.Guard = b, time.Second, entry.FlagGuard, guard
 	if x.modern {

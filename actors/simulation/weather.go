@@ -28,6 +28,7 @@ type weather struct {
 	netDelay                        time.Duration
 	segments                        int64 // bytes
 	checkpoint                      time.Duration
+	keyed                           []keyedConfig // topics of the keyed workload; nil in runs without it
 }
 
 func weatherOf(seed uint64) weather {
@@ -61,6 +62,9 @@ func weatherOf(seed uint64) weather {
 	x.rot = draw.IntN(6) == 0
 	if x.rot { // soon there are files of all kinds
 		x.memory, x.compact, x.segments, x.checkpoint = true, true, 512, x.checkpoint/4
+	}
+	if x.keyed = drawKeyed(seed); x.keyed != nil { // its drill takes the place of a siege
+		x.transactions, x.siege = true, 0
 	}
 	return x
 }

@@ -68,6 +68,13 @@ var simulated = []switched{
 	{"transaction-reclaimed", "wal/partlog/clean_write.go", "if p.copies {", "if p.copies && !ON {"},
 	before("garbage-stays", "actors/node/lifecycle/join.go", "l.removeNowOrLater(l.removeStrays)", "if err := l.removeStrays(); err != nil { return err }"),
 
+	// Fixes of compaction and DeleteRecords, taken out.
+	before("deleted-key-returns-by-move", "actors/shards/mover/step.go", "return c.splice.Admit(", "return nil"),
+	also("deleted-key-returns-by-move", "actors/node/core/moves.go", "!t.Config.Compacts()"),
+	{"deleted-key-returns", "cluster/replica/held.go", "err == nil && complete", "err == nil && (complete || ON && l.log.View().CleanEnd() <= h.end)"},
+	never("rebuild-interrupted", "wal/partlog/mend.go", "m.rebuildTo > 0 && !l.rebuilding.Load()"),
+	{"trimmed-abort", "protocol/batch/aborted.go", "rows[i].LastStable > b.LastOffset()", "rows[i].LastStable > b.LastOffset() || ON && rows[i].LastStable > offset"},
+
 	// What is not given back.
 	before("window-kept", "actors/shards/commit/queue.go", "q.inBytes -= f.bytes\n\tq.flights = append(", "q.inBytes += f.bytes"),
 	skip("tail-kept", "wal/partlog/tail.go", "s.opts.Budget.release(int64(len(c.buf)))"),

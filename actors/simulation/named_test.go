@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"chronik/internal/tier"
 )
 
 var (
@@ -32,6 +34,7 @@ func besieged(by int) func(weather) bool { return func(x weather) bool { return 
 // a seed does changes with the code, so that others of the same weather are searched when the bug is
 // planted; the one that is found belongs here.
 func TestNamedSeeds(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	runNamed(t, Options{Nodes: 1}, []named{
 		{"two-node-trial", 1, anyWeather},

@@ -15,7 +15,7 @@ import (
 	"chronik/cluster/authz"
 )
 
-// AdminAccess says who may use AdminAddr, apart from /ready and /health, which answer to all.
+// AdminAccess controls who may use AdminAddr. /ready, /serving and /health are always open.
 // The zero value lets everybody do everything.
 type AdminAccess struct {
 	// Cert and Key are PEM files that encrypt it, read again when they change.

@@ -265,14 +265,18 @@ func (r *restorer) run(ctx context.Context) error {
 		}
 	}
 	for _, g := range r.copy.Groups {
-		if err := commitAll(ctx, r.admin, r.prefix+g.Name, r.groups[g.Name]); err != nil {
+		if err := r.commit(ctx, r.prefix+g.Name, r.groups[g.Name]); err != nil {
 			return err
 		}
 	}
 	if err := r.secure(ctx); err != nil {
 		return err
 	}
-	if _, err := r.admin.DeleteGroup(ctx, r.marker); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+	err = persist(ctx, func() error {
+		_, err := r.admin.DeleteGroup(ctx, r.marker)
+		return err
+	})
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return groupError(r.marker, err)
 	}
 	return nil
@@ -316,7 +320,19 @@ func (r *restorer) create(ctx context.Context, t *archive.Topic) error {
 	}
 	mark := make(kadm.Offsets)
 	mark.AddOffset(name, 0, 0, -1)
-	return commitAll(ctx, r.admin, r.marker, mark)
+	return r.commit(ctx, r.marker, mark)
+}
+
+// commit commits offsets of restored topics. It retries retriable error codes, because the group's
+// coordinator may not know a new topic yet.
+func (r *restorer) commit(ctx context.Context, group string, offsets kadm.Offsets) error {
+	return persist(ctx, func() error {
+		err := commitAll(ctx, r.admin, group, offsets)
+		if _, coded := errors.AsType[*kerr.Error](err); err != nil && !coded {
+			return finalError{err}
+		}
+		return err
+	})
 }
 
 // configure gives a topic that is filled its own configurations.

@@ -12,16 +12,16 @@ import (
 const longestSession = math.MaxInt32 * time.Millisecond
 
 // groupConfig returns the settings of consumer groups, without their defaults.
-func (c *Config) groupConfig() groupfsm.Config {
+func groupConfig(cfg *Config) groupfsm.Config {
 	return groupfsm.Config{
-		InitialRebalanceDelay: c.GroupRebalanceDelay, OffsetsRetention: c.OffsetsRetention,
-		MinSessionTimeout: c.GroupMinSessionTimeout, MaxSessionTimeout: c.GroupMaxSessionTimeout,
+		InitialRebalanceDelay: cfg.GroupRebalanceDelay, OffsetsRetention: cfg.OffsetsRetention,
+		MinSessionTimeout: cfg.GroupMinSessionTimeout, MaxSessionTimeout: cfg.GroupMaxSessionTimeout,
 	}
 }
 
 // validateGroups returns an error for the first setting of consumer groups that is out of range.
 func (c *Config) validateGroups() error {
-	g := c.groupConfig()
+	g := groupConfig(c)
 	g.EnsureDefaults()
 	switch {
 	case g.OffsetsRetention < time.Minute:

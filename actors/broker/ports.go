@@ -76,7 +76,7 @@ func (b *Broker) actorOptions() core.Options {
 		Mover:        mover.Options{BytesPerSecond: cfg.MoveBytesPerSecond},
 		Retention:    retention.Options{Interval: cfg.RetentionInterval, ProducerExpiration: cfg.ProducerExpiration, ProducerInterval: cfg.ProducerExpiryInterval},
 		Cleaner:      retention.CleanerOptions{Interval: cfg.CleanerInterval, Pace: (&pacer{bytesPerSecond: cleanRate}).wait},
-		Groups:       coordinator.Options{Groups: cfg.groupConfig(), Memory: memory},
+		Groups:       coordinator.Options{Groups: groupConfig(cfg), Memory: memory},
 
 		OffsetsPartitions: cfg.OffsetsPartitions, TransactionsPartitions: handlers.TransactionsPartitions,
 		ProducerBytes: cfg.MemoryBytes / producersShare, TrustClockAfter: cfg.TrustClockAfter, Data: b.dataOptions,

@@ -17,7 +17,7 @@ func (b *Broker) brokerConfigs() map[string]string {
 		listeners = append(listeners, l.Name+"://"+l.Addr)
 		advertised = append(advertised, l.Name+"://"+l.Advertise)
 	}
-	groups := b.cfg.groupConfig()
+	groups := groupConfig(&b.cfg)
 	groups.EnsureDefaults()
 	superUsers := b.superUsers()
 	out := map[string]string{

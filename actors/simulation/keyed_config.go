@@ -32,11 +32,44 @@ type keyedConfig struct {
 	other            []metafsm.Override
 }
 
-// drawKeyed returns the topics of the keyed workload for one seed in four, and nil for the others.
-func drawKeyed(seed uint64) []keyedConfig {
+// drillPlan is the outline of a drill. It depends on the seed alone, not on the order of events, so that
+// a seed keeps its scenario when the product changes.
+type drillPlan struct {
+	absent       bool // the replica that is left behind is down; otherwise only its cleaner is stalled
+	snapshot     bool // it returns by a snapshot, not by the Raft log
+	repairLeader bool // the leader that sends the snapshot has just been repaired
+	suspend      bool // compaction stops once the replicas differ, so that copies stay as they arrived
+	then         drillStep
+}
+
+// drillStep is what happens when all nodes are back.
+type drillStep uint8
+
+const (
+	thenNothing     drillStep = iota
+	thenMove                  // the node that was behind begins a move, and another one completes it
+	thenRepair                // a compacted replica is repaired from the uncompacted one
+	thenRepairStale           // the uncompacted replica is repaired from a compacted one
+)
+
+func drawDrill(draw *rand.Rand) drillPlan {
+	p := drillPlan{suspend: draw.IntN(5) > 0}
+	if draw.IntN(5) < 2 {
+		p.absent, p.snapshot, p.repairLeader = true, true, draw.IntN(4) > 0
+		p.then = oneOf(draw, thenNothing, thenNothing, thenNothing, thenMove)
+	} else {
+		p.absent = draw.IntN(2) == 0
+		p.then = oneOf(draw, thenMove, thenMove, thenMove, thenRepair, thenRepair, thenRepairStale)
+	}
+	return p
+}
+
+// drawKeyed returns the topics of the keyed workload and its drill for one seed in four, and no topics
+// for the others.
+func drawKeyed(seed uint64) ([]keyedConfig, drillPlan) {
 	draw := rand.New(rand.NewPCG(seed, keyedStream))
 	if draw.IntN(4) != 0 {
-		return nil
+		return nil, drillPlan{}
 	}
 	topics := []keyedConfig{
 		{topic: topicChangelog, compact: true, deletes: draw.IntN(4) == 0},
@@ -58,7 +91,7 @@ func drawKeyed(seed uint64) []keyedConfig {
 			c.other = append(c.other, metafsm.Override{Key: "max.compaction.lag.ms", Value: "500"})
 		}
 	}
-	return topics
+	return topics, drawDrill(draw)
 }
 
 // dirtyRatio is the configuration key by which a drill suspends compaction.

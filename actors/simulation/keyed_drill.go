@@ -98,35 +98,37 @@ func (n *node) votesIn(shard uint64) bool {
 
 // diverge leaves one replica behind, has the others compact, and brings it back.
 func (d *drill) diverge() {
-	w := d.w
+	w, plan := d.w, d.w.weather.drill
 	d.awaitRecovery()
 	shard := d.partition().Shard
 	d.behind = d.voter(shard)
 	d.behind.lagging = true
 	w.sleep(300*time.Millisecond + w.delay(500*time.Millisecond)) // it collects values and checkpoints them
-	absent := w.rng.IntN(3) > 0
-	if absent {
-		w.groups[shard].retains = w.rng.IntN(3) == 0
-		w.happens("long absence", d.behind, fmt.Sprint("Raft log retained: ", w.groups[shard].retains))
+	if plan.absent {
+		w.groups[shard].retains = !plan.snapshot
+		w.happens("long absence", d.behind, fmt.Sprintf("%+v", plan))
 		d.behind.crash()
 	} else {
-		w.happens("cleaner stalled", d.behind, "")
+		w.happens("cleaner stalled", d.behind, fmt.Sprintf("%+v", plan))
 	}
 	d.deleteKeys(d.h)
 	d.awaitCompaction(d.h)
 	w.happens("compacted without a replica", d.behind, "")
-	if w.rng.IntN(4) > 0 {
-		d.configure(metafsm.Override{Key: dirtyRatio, Value: "1"}) // new and repaired replicas stay as they arrived
+	if plan.suspend {
+		d.configure(metafsm.Override{Key: dirtyRatio, Value: "1"})
 	}
-	if absent {
+	if plan.absent {
 		d.bringBack(shard)
 	}
-	switch uncompacted := !absent || w.groups[shard].retains; {
-	case uncompacted && w.rng.IntN(3) == 0:
-		d.awaitRecovery()
-		d.repair(d.behind)
-	case uncompacted || w.rng.IntN(4) == 0:
+	d.awaitRecovery()
+	switch plan.then {
+	case thenNothing:
+	case thenMove:
 		d.move()
+	case thenRepair:
+		d.repair(d.voter(shard), d.behind)
+	case thenRepairStale:
+		d.repair(d.behind, d.voter(shard))
 	}
 	d.behind.lagging, w.groups[shard].retains = false, false
 	d.awaitRecovery()
@@ -159,8 +161,8 @@ func (d *drill) propose(command func(*metafsm.Topic) metafsm.Command) {
 func (d *drill) bringBack(shard uint64) {
 	w := d.w
 	leader := d.voter(shard)
-	if !w.groups[shard].retains && w.rng.IntN(4) > 0 {
-		d.repair(leader)
+	if w.weather.drill.repairLeader {
+		d.repair(leader, nil)
 	}
 	d.lead(leader, shard, func() bool { return true })
 	w.happens("node returns", d.behind, "from "+leader.name)
@@ -183,33 +185,42 @@ func (d *drill) lead(n *node, shard uint64, cond func() bool) {
 	})
 }
 
-// repair corrupts a segment of the changelog on a node and waits until the node has repaired it. The node
-// may lose its power in the middle of the repair.
-func (d *drill) repair(n *node) {
+// repair corrupts a segment of the changelog on a node and waits until the node has repaired it. If
+// source is not nil, only that peer sends records. It may stop doing so after some requests; the node
+// then loses its power, and any peer completes the repair.
+func (d *drill) repair(n, source *node) {
 	w, dir := d.w, fmt.Sprint("p", d.partition().ID)
+	scrub := func() {
+		n.boot()
+		w.await(context.Background(), leadsWithin, n.serves)
+		w.sleep(1200 * time.Millisecond) // the scrubber reads all files
+	}
 	n.crash()
-	n.rotOneOf(func(file string) bool { return path.Ext(file) == ".log" && path.Base(path.Dir(file)) == dir })
-	n.boot()
-	healthy := func() string {
+	matches := 0
+	n.rotOneOf(func(file string) bool { // an early segment, which an interrupted repair has already replaced
+		if path.Ext(file) != ".log" || path.Base(path.Dir(file)) != dir {
+			return false
+		}
+		matches++
+		return matches == 1 || w.rng.IntN(8) == 0
+	})
+	if n.rotten != nil && source != nil {
+		n.rotten.source = source
+		if w.rng.IntN(4) > 0 {
+			n.rotten.help = 1 + w.rng.IntN(8)
+			scrub()
+			w.happens("repair interrupted", n, "")
+			n.crash()
+			n.rotten.help, n.rotten.source = -1, nil
+		}
+	}
+	scrub()
+	d.await("a repair", leadsWithin, func() string {
 		if !n.serves() || len(n.Keeper.Offline()) > 0 {
 			return n.name + " does not serve all of its partitions" + n.excuse()
 		}
 		return ""
-	}
-	scrubbed := func() {
-		w.await(context.Background(), leadsWithin, n.serves)
-		w.sleep(1200 * time.Millisecond) // the scrubber reads all files
-	}
-	if n.rotten != nil && n == d.behind && w.rng.IntN(3) > 0 {
-		n.rotten.help = 1 + w.rng.IntN(8)
-		scrubbed()
-		w.happens("repair interrupted", n, "")
-		n.crash()
-		n.rotten.help = -1
-		n.boot()
-	}
-	scrubbed()
-	d.await("a repair", leadsWithin, healthy)
+	})
 	n.mended()
 	d.checkReplicas(false)
 }
@@ -218,7 +229,6 @@ func (d *drill) repair(n *node) {
 // completes it.
 func (d *drill) move() {
 	w, n := d.w, d.behind
-	d.awaitRecovery()
 	from := d.partition()
 	var targets []uint64
 	for _, s := range w.image().Shards() {

@@ -19,15 +19,19 @@ var (
 const searchedSeeds = 2000
 
 // The weathers in which bugs show.
-func anyWeather(weather) bool            { return true }
-func forgetful(x weather) bool           { return x.memory }
-func rotting(x weather) bool             { return x.rot }
-func operated(x weather) bool            { return x.operate }
-func crashing(x weather) bool            { return x.crash }
-func refusing(x weather) bool            { return x.writes && x.crash }
-func cramped(x weather) bool             { return x.full && x.crash }
-func transacting(x weather) bool         { return x.transactions && x.keyed == nil }
-func withKeys(x weather) bool            { return x.keyed != nil }
+func anyWeather(weather) bool       { return true }
+func forgetful(x weather) bool      { return x.memory }
+func rotting(x weather) bool        { return x.rot }
+func operated(x weather) bool       { return x.operate }
+func crashing(x weather) bool       { return x.crash }
+func refusing(x weather) bool       { return x.writes && x.crash }
+func cramped(x weather) bool        { return x.full && x.crash }
+func transacting(x weather) bool    { return x.transactions && x.keyed == nil }
+func withKeys(x weather) bool       { return x.keyed != nil }
+func repairedLeader(x weather) bool { return x.drill.repairLeader }
+func drilled(then drillStep) func(weather) bool {
+	return func(x weather) bool { return x.drill.then == then }
+}
 func besieged(by int) func(weather) bool { return func(x weather) bool { return x.siege == by } }
 
 // Goal: what was mended stays mended. Method: for each bug of chaos/planted, a seed that shows it. What
@@ -92,9 +96,9 @@ func TestNamedSeeds(t *testing.T) {
 		{"forgotten-read", 39, transacting},
 		{"pending-dropped", 244, transacting},
 		{"offsets-behind", 6, transacting},
-		{"deleted-key-returns-by-move", 7, withKeys},
-		{"deleted-key-returns", 11, withKeys},
-		{"rebuild-interrupted", 21, withKeys},
+		{"deleted-key-returns-by-move", 11, drilled(thenMove)},
+		{"deleted-key-returns", 63, repairedLeader},
+		{"rebuild-interrupted", 432, drilled(thenRepair)},
 		{"trimmed-abort", 12, withKeys},
 	})
 }

@@ -168,7 +168,7 @@ func (p peers) Call(ctx context.Context, peer, method string, req []byte) ([]byt
 	if to == nil || !core.Unclustered(method) && !p.n.clustered(to) || !w.connected(p.n, to) || ctx.Err() != nil {
 		return nil, link.ErrUnreachable
 	}
-	if method == "replica.records" && !p.n.rotten.helped() {
+	if method == "replica.records" && !p.n.rotten.helped(to) {
 		return nil, link.ErrUnreachable
 	}
 	call := func() ([]byte, error) {

@@ -23,6 +23,8 @@ type damage struct {
 	bad string // a file that the disk does not give
 	// help is how many more questions for records the other nodes answer; negative for all.
 	help int
+	// source is the only node that answers them; nil for any.
+	source *node
 }
 
 // span is offsets of a partition, [from, to).
@@ -50,8 +52,11 @@ func (n *node) rebuilds(partition uint64, err error) bool {
 	return err == nil
 }
 
-// helped counts a question for records, and tells if it is answered. d may be nil.
-func (d *damage) helped() bool {
+// helped counts a request for records, and reports whether a peer answers it. d may be nil.
+func (d *damage) helped(by *node) bool {
+	if d != nil && d.source != nil && d.source != by {
+		return false
+	}
 	if d == nil || d.help < 0 {
 		return true
 	}

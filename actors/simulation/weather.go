@@ -29,6 +29,7 @@ type weather struct {
 	segments                        int64 // bytes
 	checkpoint                      time.Duration
 	keyed                           []keyedConfig // topics of the keyed workload; nil in runs without it
+	drill                           drillPlan
 }
 
 func weatherOf(seed uint64) weather {
@@ -63,8 +64,11 @@ func weatherOf(seed uint64) weather {
 	if x.rot { // soon there are files of all kinds
 		x.memory, x.compact, x.segments, x.checkpoint = true, true, 512, x.checkpoint/4
 	}
-	if x.keyed = drawKeyed(seed); x.keyed != nil { // its drill takes the place of a siege
+	if x.keyed, x.drill = drawKeyed(seed); x.keyed != nil { // its drill takes the place of a siege
 		x.transactions, x.siege = true, 0
+		if x.drill.then == thenRepair { // a repair of many segments can stop between two of them
+			x.segments = 512
+		}
 	}
 	return x
 }

@@ -43,6 +43,7 @@ func TestEveryErrorHasItsCode(t *testing.T) {
 		// What writes to a log meets these, and no request.
 		"partlog.ErrExists": {}, "partlog.ErrNotContiguous": {}, "partlog.ErrEpochOrder": {}, "partlog.ErrMalformed": {}, "partlog.ErrSync": {},
 		"partlog.ErrFlushState": {}, "partlog.ErrIncomplete": {}, "partlog.ErrNotCheckpointed": {}, "partlog.ErrChanged": {}, "partlog.ErrUnfit": {},
+		"partlog.ErrCompacted": {}, "partlog.ErrOpenTransaction": {}, "partlog.ErrFutureTimestamp": {},
 	}
 	for _, dir := range []string{"../../shards/commit", "../../control/metadata", "../../shards/partition", "../../../wal/partlog"} {
 		for _, name := range exportedErrors(t, dir) {

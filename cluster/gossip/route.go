@@ -29,7 +29,7 @@ func sourceOf(ip net.IPAddr) net.IP {
 	if err != nil {
 		return nil
 	}
-	defer conn.Close()
+	defer conn.Close() //nolint:errcheck // nothing was sent
 	return conn.LocalAddr().(*net.UDPAddr).IP
 }
 

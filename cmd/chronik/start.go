@@ -19,12 +19,7 @@ import (
 	"chronik/wal"
 )
 
-func newStart() *cobra.Command {
-	var s settings
-	var check bool
-	cmd := &cobra.Command{
-		Use: "start", Short: "Run a node", GroupID: groupNode,
-		Long: `Run a node until SIGTERM or SIGINT stops it cleanly; a second signal ends it at
+const startHelp = `Run a node until SIGTERM or SIGINT stops it cleanly; a second signal ends it at
 once.
 
 Every flag can also be given as a variable (CHRONIK_KAFKA_ADDR for --kafka-addr)
@@ -56,7 +51,14 @@ else. To change a gossip key without a pause, add the new one as the last line o
 nodes, then make it the first, then remove the old one.
 
 Exit codes: 0 stopped cleanly, 1 failed, 2 wrong usage, 74 the storage failed
-(damaged data, or a disk that did not write or did not answer).`,
+(damaged data, or a disk that did not write or did not answer).`
+
+func newStart() *cobra.Command {
+	var s settings
+	var check bool
+	cmd := &cobra.Command{
+		Use: "start", Short: "Run a node", GroupID: groupNode,
+		Long: startHelp,
 		Example: `  chronik start
   chronik start --data-dir /var/lib/chronik --kafka-addr 0.0.0.0:9092 --advertise-kafka-addr broker1:9092
   chronik start --expect 3 --join host1:9193

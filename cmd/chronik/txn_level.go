@@ -31,7 +31,7 @@ func requireTransactions(ctx context.Context, c *kgo.Client) error {
 	defer cancel()
 	resp, err := apiVersions(ctx, c.SeedBrokers()[0])
 	if err != nil {
-		return nil //nolint:nilerr // The command's own requests retry, or report the failure.
+		return nil // The command's own requests retry, or report the failure.
 	}
 	for _, f := range resp.FinalizedFeatures {
 		if f.Name == "chronik.level" && f.MaxVersionLevel < shardfsm.TxnLevel {

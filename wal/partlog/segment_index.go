@@ -83,7 +83,7 @@ func (s *Store) loadIndexFiles(x *segIndex, e *cachedFile, seg segment, needTime
 	if damageOf(err, e.path) != nil {
 		s.opts.Metrics.indexRebuilds.Inc()
 		x.unreadable = true
-		return nil
+		return nil //nolint:nilerr // the index is rebuilt from the log
 	}
 	if err != nil {
 		return err

@@ -145,7 +145,7 @@ func (p *verifyPass) indexCheck(seg *segment) (*indexCheck, error) {
 	path := s.path(p.pass.l.segmentKey(seg))
 	offsets, times, err := s.readIndexFiles(path)
 	if damageOf(err, path) != nil {
-		return &indexCheck{unreadable: true}, nil
+		return &indexCheck{unreadable: true}, nil //nolint:nilerr // the index is rebuilt from the log
 	}
 	return &indexCheck{
 		base: seg.base, empty: len(offsets) == 0,

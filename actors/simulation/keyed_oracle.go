@@ -132,6 +132,9 @@ func (h *history) uncompacted(below int64) string {
 		if !h.compact || v == nil || n.lagging {
 			continue
 		}
+		if len(h.w.members()) == 1 && !n.Clock.Settled() {
+			continue // after its machine has started, a single node waits for the clock to be set before it deletes
+		}
 		err := eachBatch(v, v.LogStart(), func(b batch.Batch) error { return h.obsolete(b, v.LogStart(), below) })
 		if err != nil {
 			return fmt.Sprintf("%s on %s: %v; configuration: %v", h.topic, n.name, err, h.overrides())

@@ -16,7 +16,7 @@ faults:
   - {fault: kill, every: 35s, for: 1s..45s} # long enough for a tombstone to expire
   - {fault: kill, every: 25s, for: 100ms..2s}
   - {fault: stop, every: 90s, for: 1s..45s}
-  - {fault: move, every: 6s, for: 100ms}
+  - {fault: move, every: 3s, for: 100ms} # rejected while a node is away
   - {fault: transfer, every: 10s, for: 100ms}
   - {fault: corrupt, every: 20s, for: 100ms}
   - {fault: backup, first: 30s, every: 60s, for: 100ms}

@@ -195,7 +195,10 @@ func TestRoomComesFromDeletionsOnFullDisk(t *testing.T) {
 	t.Parallel()
 	const large = 30 // records of 900 KB
 	disk := vfs.NewMem(1)
-	b := startOn(t, disk, quiet)
+	b := startOn(t, disk, func(cfg *broker.Config) {
+		quiet(cfg)
+		cfg.ShutdownTimeout = patience // the last checkpoint must write the segments that the deletion frees
+	})
 	r := dial(t, b)
 	createTopic(t, r, "small", nil)
 	createTopic(t, r, "large", nil)

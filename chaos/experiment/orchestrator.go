@@ -49,9 +49,9 @@ func (r *runner) roll(ctx context.Context) error {
 		o.since = time.Now()
 		return nil
 	}
-	if err := r.unready(ctx); err != nil {
+	if why := r.unready(ctx); why != "" {
 		if limit := time.Duration(r.s.Limits.Recover); time.Since(o.since) > limit {
-			r.violate(history.Stuck, "%s has waited %v for /ready: %v", o.Fault.Fault, limit, err)
+			r.violate(history.Stuck, "%s has waited %v for /ready: %s", o.Fault.Fault, limit, why)
 			r.rollout, r.halted = nil, true
 		}
 		return nil
@@ -74,17 +74,17 @@ func (r *runner) impaired(i int) bool {
 	return n.down > 0 || n.stopped || n.paused > 0 || !n.partial.IsZero() && !n.late
 }
 
-// unready returns why a node is not ready, or nil if all are.
-func (r *runner) unready(ctx context.Context) error {
+// unready returns why a node is not ready, or "" if all are.
+func (r *runner) unready(ctx context.Context) string {
 	for _, i := range r.members() {
 		if why := r.ready(ctx, r.admin[i]); why != "" {
-			return fmt.Errorf("node %d: %s", i, why)
+			return fmt.Sprintf("node %d: %s", i, why)
 		}
 		if err := r.cluster.Learn(i); err != nil {
-			return err
+			return err.Error()
 		}
 	}
-	return nil
+	return ""
 }
 
 // takeDown stops the rollout's current node and removes what its successor will not have.

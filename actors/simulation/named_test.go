@@ -61,7 +61,7 @@ func TestNamedSeeds(t *testing.T) {
 		{"refused-checkpoint", 1, refusing},
 		{"refused-segment", 13, func(x weather) bool { return x.writes && x.keep }},
 		{"short-spill", 32, func(x weather) bool { return x.writes }},
-		{"spill-file-lost", 3, rotting},
+		{"spill-file-lost", 266, rotting},
 		{"spill-directory", 254, rotting},
 		{"spilled-batch", 516, rotting},
 		{"mending-cut-short", 71, rotting},

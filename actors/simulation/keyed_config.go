@@ -77,7 +77,7 @@ func drawKeyed(seed uint64) ([]keyedConfig, drillPlan) {
 	}
 	for i := range topics {
 		c := &topics[i]
-		c.deleteRetention = oneOf[time.Duration](draw, 0, 1, 100, 400) * time.Millisecond
+		c.deleteRetention = oneOf(draw, 0, time.Millisecond, 100*time.Millisecond, 400*time.Millisecond)
 		c.logAppendTime = draw.IntN(4) == 0
 		c.untimed = oneOf(draw, 0, 0, 30, 100)
 		c.codec = oneOf(draw, batch.None, batch.None, batch.None, batch.Snappy)

@@ -60,7 +60,7 @@ func TestNamedSeeds(t *testing.T) {
 		{"full-disk", 19, besieged(fullDisks)},
 		{"refused-checkpoint", 1, refusing},
 		{"refused-segment", 13, func(x weather) bool { return x.writes && x.keep }},
-		{"short-spill", 32, func(x weather) bool { return x.writes }},
+		{"short-spill", 433, func(x weather) bool { return x.writes }},
 		{"spill-file-lost", 266, rotting},
 		{"spill-directory", 254, rotting},
 		{"spilled-batch", 516, rotting},

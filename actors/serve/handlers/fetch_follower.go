@@ -9,18 +9,20 @@ import (
 	"chronik/wal/partlog"
 )
 
-// findReplica returns the handle, role and log of a partition that this node may
-// serve to a consumer, or the error for it: one that this node leads, or follows
-// in the consumer's rack (KIP-392). What a follower has applied is committed, so
-// it may be read up to its end. A follower that knows no leader may be cut off,
-// and one with damage refuses: the consumer goes back to the leader.
+// findReplica returns the handle, role and log of a partition that this node may serve to a
+// consumer, or the error for it. The node must lead it, or follow it in the consumer's rack
+// (KIP-392). What a follower has applied is committed, so it may be read up to its end.
+//
+// A follower sends the consumer back to the leader if it knows no leader, if its replica is corrupt,
+// or if it has not opened the partition. The metadata may show a move as complete while a follower
+// is still importing, and it learns which transactions are open or aborted only with the opening.
 func (c *fetchCall) findReplica(t *metafsm.Topic, index int32) (*partition.Handle, *commit.Role, *partlog.Log, *kerr.Error) {
 	hd, role, l, kerror := c.h.find(t, index)
 	if kerror != kerr.NotLeaderForPartition || hd == nil || role.Local || role.Leader == 0 || !c.inOwnRack() {
 		return hd, role, l, kerror
 	}
 	l = hd.Log()
-	if l == nil || !c.h.opts.Leaders.Serves(c.h.opts.Config.BrokerID, hd.Shard, hd.ID) {
+	if l == nil || !hd.IsOpen() || !c.h.opts.Leaders.Serves(c.h.opts.Config.BrokerID, hd.Shard, hd.ID) {
 		return hd, role, nil, kerr.NotLeaderForPartition
 	}
 	return hd, role, l, nil

@@ -43,8 +43,8 @@ type Traffic struct {
 // called by the owner of the handle when the shard has opened the partition.
 func (h *Handle) MarkOpen() { h.once.Do(func() { close(h.opened) }) }
 
-// Log returns the partition's log, or nil while the shard has not opened the
-// partition yet. Goroutine-safe.
+// Log returns the partition's log, or nil while the replica has none. Until [Handle.IsOpen], a move
+// may still be importing into it, and it lacks the state of transactions. Goroutine-safe.
 func (h *Handle) Log() *partlog.Log {
 	if l := h.log.Load(); l != nil && !l.View().Dropped() {
 		return l

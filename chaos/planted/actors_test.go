@@ -121,4 +121,9 @@ var actorBugs = []bug{
 		right: "m.Member.BootEpoch < n.BootEpoch", wrong: "m.Member.BootEpoch > n.BootEpoch",
 		test: "TestNewsIsOrdered",
 	},
+	{
+		name: "a stray replica that cannot be removed stops the start", file: "actors/node/lifecycle/join.go",
+		right: "l.removeNowOrLater(l.removeStrays)", wrong: "if err := l.removeStrays(); err != nil { return err }",
+		test: "TestGarbageThatStaysIsInNobodysWay", in: "actors/broker",
+	},
 }

@@ -91,4 +91,16 @@ var clusterBugs = []bug{
 		right: "staged == nil ||", wrong: "staged != nil ||",
 		test: "TestWhatASnapshotBroughtMustBeSomewhere",
 	},
+	{
+		name: "a new group coordinator drops the offsets of open transactions", file: "cluster/groupfsm/coordinator.go",
+		right: "groups: map[string]*group{}}\n",
+		wrong: `groups: map[string]*group{}}
+			for producer, groups := range state.open {
+				for group := range groups {
+					state.dropPending(state.groups[group], group, producer)
+				}
+			}
+		`,
+		test: "TestScripts",
+	},
 }

@@ -61,4 +61,24 @@ var storageBugs = []bug{
 		right: "if record.Deleted {", wrong: "if record.Deleted && file.kind == kindFull {",
 		test: "TestR11ImageEqualsModel",
 	},
+	{
+		name: "one corrupt batch loses its whole spill chain", file: "wal/partlog/spill.go",
+		right: "out, whole = out[:n+v.salvage(x, b)], false", wrong: "return nil, false, nil",
+		test: "TestBitInSpilledBatchCostsOneBatch",
+	},
+	{
+		name: "records that a snapshot replaced return from a spill file", file: "wal/partlog/fill.go",
+		right: "s.voidSpilled(id)", wrong: "",
+		test: "TestReplacedRecordsDoNotComeBack",
+	},
+	{
+		name: "a void covers a later spill file", file: "wal/partlog/spill_open.go",
+		right: "s.spillSeq = max(s.spillSeq, seq) // that file may be gone", wrong: "// that file may be gone",
+		test: "TestVoidsDoNotCoverLaterSpillFiles",
+	},
+	{
+		name: "a leftover segment outweighs the rewritten one", file: "wal/partlog/load.go",
+		right: "return behind || err != nil", wrong: "return behind || err == nil",
+		test: "TestLostSegmentBehindARewrittenOne",
+	},
 }

@@ -52,21 +52,16 @@ var simulated = []switched{
 	{"short-spill", "wal/partlog/spill.go", "if w.refused {", "if w.refused && !ON {"},
 	before("spill-file-lost", "wal/partlog/spill_open.go", "if len(chain)+len(spare) == 0 {", "spare = nil"),
 	before("spill-directory", "wal/partlog/spill_format.go", "if !ok && newer == nil && turnBack(b) {", "if !ok { return spillDirectoryRead{}, nil }"),
-	before("spilled-batch", "wal/partlog/spill.go", "out, whole = out[:n+v.salvage(x, b)], false", "return nil, false, nil"),
 	before("mending-cut-short", "wal/partlog/mend.go", "end = b.BaseOffset()\n\t\tm.end(end)",
 		"m.end(b.BaseOffset()); if err := m.install(); err != nil { return err }; return m.begin(b.BaseOffset())"),
 	never("mending-cut-short", "wal/partlog/mend.go", "old.end > end"),
-	skip("replaced-log", "wal/partlog/fill.go", "s.voidSpilled(id)"),
 	before("unreadable-file", "wal/partlog/salvage.go", "return &CorruptionError{Path: path,", "return nil"),
 	also("start-without-room", "actors/node/datadir/identity.go", "!vfs.IsFull(err)"),
 	never("quota", "wal/vfs/full.go", "errors.Is(err, syscall.EDQUOT)"),
 	{"start-unnoted", "actors/node/datadir/identity.go", "if !uncounted &&", "if !ON && !uncounted &&"},
-	skip("void-outlived", "wal/partlog/spill_open.go", "s.spillSeq = max(s.spillSeq, seq) // that file may be gone, and a new one must not get its number"),
-	before("leftover-counts", "wal/partlog/load.go", "behind := false", "return true"),
 	before("mended-comes-back", "wal/partlog/read.go", "f, err := v.log.loadedFiles(v)",
 		"if chain := v.spillChain(); len(chain) > 0 && r.offset >= chain[0].base { return v.readSpill(dst, r, chain) }"),
 	{"transaction-reclaimed", "wal/partlog/clean_write.go", "if p.copies {", "if p.copies && !ON {"},
-	before("garbage-stays", "actors/node/lifecycle/join.go", "l.removeNowOrLater(l.removeStrays)", "if err := l.removeStrays(); err != nil { return err }"),
 
 	// Fixes of compaction and DeleteRecords, taken out.
 	before("deleted-key-returns-by-move", "actors/shards/mover/step.go", "return c.splice.Admit(", "return nil"),
@@ -109,15 +104,6 @@ var simulated = []switched{
 	before("stable-ahead", "cluster/shardfsm/partition.go", "return max(p.txns.open[0].first, p.logStart)", "return p.next"),
 	{"aborted-missed", "wal/partlog/aborted.go", "batch.AbortedIn(dst, v.aborted.rows, from, to)", "slices.DeleteFunc(batch.AbortedIn(dst, v.aborted.rows, from, to), func(row batch.AbortedTxn) bool { return ON && row.FirstOffset < from })"},
 	also("forgotten-read", "wal/partlog/aborted.go", "offset >= v.aborted.forgottenBelow()"),
-	{"pending-dropped", "cluster/groupfsm/coordinator.go", "groups: map[string]*group{}}\n", `groups: map[string]*group{}}
-		for producer, groups := range state.open {
-			for group := range groups {
-				if ON {
-					state.dropPending(state.groups[group], group, producer)
-				}
-			}
-		}
-	`},
 	never("offsets-behind", "cluster/groupfsm/fetch.go", "c.state.Unstable(group, tp)"),
 }
 

@@ -55,6 +55,9 @@ func Mend(ctx context.Context, l *partlog.Log, peers []Peer, pace func(ctx conte
 func mendFrom(ctx context.Context, l *partlog.Log, bad []partlog.Range, peers []Peer, pace func(ctx context.Context, bytes int) error) (bytes int64, err error) {
 	with := func(repair func(context.Context, []partlog.Range, partlog.Source, func(context.Context, int) error) (int64, error), bad []partlog.Range) error {
 		return tryPeers(ctx, peers, func(p Peer) error {
+			if l.Damage() == nil { // a snapshot has replaced the log; a rebuild would take it offline again
+				return partlog.ErrChanged
+			}
 			n, err := repair(ctx, bad, p.Records, pace)
 			bytes += n
 			return err

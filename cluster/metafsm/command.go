@@ -128,8 +128,8 @@ const (
 	// new field or any other change of what Apply does belongs to the next number, until a
 	// release has it. Level 2 brings the epochs of new partitions (epochs.go), labels
 	// and configurations of brokers, users, ACLs, and topics without a cleanup policy.
-	// Level 3 adds [RestartMove].
-	MaxLevel uint32 = 3
+	// Level 3 adds [RestartMove]. Level 4 adds the cluster's security settings.
+	MaxLevel uint32 = 4
 	// MaxCommandBytes bounds an encoded command. The largest legitimate one
 	// creates a topic with MaxPartitions partitions.
 	MaxCommandBytes = 4 << 20

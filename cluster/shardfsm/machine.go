@@ -17,7 +17,7 @@ const (
 	FirstLevel uint32 = 1
 	// MaxLevel is the highest level that this program supports. Until a release has it,
 	// every further change belongs to it.
-	MaxLevel uint32 = 3
+	MaxLevel uint32 = 4
 )
 
 // LevelError says that a shard's level is above what this program supports.

@@ -21,6 +21,11 @@ type Event struct {
 	What    []string  `json:"what,omitempty"`  // names of what it is about, the first ones if they are many
 	Result  string    `json:"result"`          // OK, or why not
 	Trial   bool      `json:"trial,omitempty"` // the client only asked if it could be done
+
+	// Mechanism is how the client authenticated, or tried to.
+	Mechanism string `json:"mechanism,omitempty"`
+	// Claimed is the user name of a failed authentication.
+	Claimed string `json:"claimed,omitempty"`
 }
 
 // OK is the result of what was done.
@@ -75,6 +80,7 @@ func (l *Log) Note(e Event) {
 		return
 	}
 	e.Time, e.User, e.Request = time.Now().UTC(), short(e.User), short(e.Request)
+	e.Mechanism, e.Claimed = short(e.Mechanism), short(e.Claimed)
 	for i := range e.What {
 		e.What[i] = short(e.What[i])
 	}

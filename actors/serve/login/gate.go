@@ -3,14 +3,10 @@ package login
 import (
 	"bytes"
 	"cmp"
-	"crypto/hmac"
-	"crypto/rand"
-	"crypto/sha256"
-	"encoding/base64"
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -82,12 +78,22 @@ type session struct {
 	stage     stage
 	bare      bool // tokens come without requests around them
 	mechanism string
-	exchange  *scram.Exchange // under way, nil before the first message
+	exchange  *scramExchange // in flight; nil before the first message
 
 	// Once the client is in. A later login must be the same.
 	user, by string
 	since    time.Time
 	expires  time.Time // zero: never
+	// identity is the result of the latest authentication. The server's watchdog reads it.
+	identity atomic.Pointer[identity]
+}
+
+// identity is the result of a successful authentication.
+type identity struct {
+	user string
+	// revoked returns an error once the connection must be closed. It is called periodically, by
+	// one goroutine at a time.
+	revoked func() error
 }
 
 // errState ends connections of clients that do not keep to the order.
@@ -228,7 +234,8 @@ func (g *Gate) authenticate(s *session, r *conn.Request) error {
 	if s.by != "" && s.by != s.mechanism {
 		return &conn.RefusalError{Err: fmt.Errorf("user %s logs in again with another mechanism", s.user)}
 	}
-	answer, user, err := g.step(s, r, token)
+	answer, id, err := g.step(s, r, token)
+	user := id.user
 	if err == nil && user != "" && s.user != "" && user != s.user {
 		err = fmt.Errorf("the connection of user %s cannot become that of user %s", s.user, user)
 	}
@@ -237,7 +244,7 @@ func (g *Gate) authenticate(s *session, r *conn.Request) error {
 	}
 	var lifetime time.Duration
 	if user != "" {
-		lifetime = g.admit(s, r.Conn, user)
+		lifetime = g.admit(s, r.Conn, id)
 	}
 	if s.bare {
 		frame, start := protocol.BeginFrame(r.Scratch())
@@ -252,21 +259,16 @@ func (g *Gate) authenticate(s *session, r *conn.Request) error {
 }
 
 // admit lets the client in and returns for how long, 0 for ever.
-func (g *Gate) admit(s *session, c *conn.Conn, user string) time.Duration {
+func (g *Gate) admit(s *session, c *conn.Conn, id identity) time.Duration {
 	first := s.user == ""
-	s.stage, s.user, s.by, s.since, s.exchange = isIn, user, s.mechanism, g.opts.Now(), nil
+	s.stage, s.user, s.by, s.since, s.exchange = isIn, id.user, s.mechanism, g.opts.Now(), nil
 	if g.opts.Lifetime > 0 {
 		s.expires = s.since.Add(g.opts.Lifetime)
 	}
 	c.ReadBare(false)
+	s.identity.Store(&id)
 	if first {
-		mechanism := s.mechanism
-		c.Admit(user, func() error {
-			if len(g.keysOf(user, mechanism)) == 0 {
-				return fmt.Errorf("user %s was deleted", user)
-			}
-			return nil
-		})
+		c.Admit(id.user, func() error { return s.identity.Load().revoked() })
 	}
 	return g.opts.Lifetime
 }
@@ -288,61 +290,16 @@ func (g *Gate) refuse(s *session, r *conn.Request, reason error) error {
 	return respond(r, resp)
 }
 
-// keysOf returns what there is of a user's passwords for a mechanism, all for [Plain].
-func (g *Gate) keysOf(user, mechanism string) (all []scram.Keys) {
-	image := g.opts.Image()
-	for _, m := range scram.Mechanisms() {
-		if mechanism != Plain && mechanism != m.String() {
-			continue
-		}
-		if c := image.Credential(user, m); c != nil {
-			all = append(all, c.Keys())
-		}
-	}
-	return all
-}
-
-// decoyOf returns keys that fit no password, for a user that does not exist. They are the same
-// whenever and wherever the user is tried.
-func (g *Gate) decoyOf(user string, m scram.Mechanism) scram.Keys {
-	seed := hmac.New(sha256.New, []byte(g.opts.Image().DecoySeed()))
-	seed.Write([]byte(user))
-	seed.Write([]byte{byte(m)})
-	salt := seed.Sum(nil)[:SaltBytes]
-	return scram.Keys{Mechanism: m, Iterations: scram.MinIterations, Salt: salt, StoredKey: make([]byte, m.Size()), Server: make([]byte, m.Size())}
-}
-
-// SaltBytes is the length of the salts that this program makes.
-const SaltBytes = 24
-
-// step takes a client's token. It returns the answer, and the user once the client has proven
-// to be it.
-func (g *Gate) step(s *session, r *conn.Request, token []byte) (answer []byte, user string, err error) {
+// step processes one token of the client and returns the response. The identity's user is empty
+// until the exchange is complete.
+func (g *Gate) step(s *session, r *conn.Request, token []byte) (answer []byte, id identity, err error) {
 	if s.mechanism == Plain {
-		user, err = g.plain(r, token)
-		return []byte{}, user, err
+		id, err = g.plain(r, token)
+		return []byte{}, id, err
 	}
 	if s.exchange != nil {
-		answer, err = s.exchange.Finish(token)
-		if err != nil {
-			return nil, "", fmt.Errorf("user %q: %w", s.exchange.User, err)
-		}
-		return answer, s.exchange.User, nil
+		return g.finishSCRAM(s.exchange, token)
 	}
-	e, err := scram.Begin(token)
-	if err != nil {
-		return nil, "", err
-	}
-	if e.Token {
-		return nil, "", errors.New("there are no delegation tokens")
-	}
-	m := scram.SHA256
-	if s.mechanism == scram.SHA512.String() {
-		m = scram.SHA512
-	}
-	keys := append(g.keysOf(e.User, s.mechanism), g.decoyOf(e.User, m))
-	nonce := make([]byte, SaltBytes)
-	rand.Read(nonce)
-	s.exchange = e
-	return e.Challenge(&keys[0], base64.RawStdEncoding.EncodeToString(nonce)), "", nil
+	answer, s.exchange, err = g.beginSCRAM(s.mechanism, token)
+	return answer, identity{}, err
 }

@@ -15,19 +15,19 @@ import (
 )
 
 // plain checks a user and password: authorization id, user and password, with zeros between.
-func (g *Gate) plain(r *conn.Request, token []byte) (string, error) {
+func (g *Gate) plain(r *conn.Request, token []byte) (identity, error) {
 	parts := bytes.Split(token, []byte{0})
 	if len(parts) != 3 || len(parts[1]) == 0 || len(parts[2]) == 0 {
-		return "", errors.New("malformed PLAIN message")
+		return identity{}, errors.New("malformed PLAIN message")
 	}
 	user, password := string(parts[1]), string(parts[2])
 	if as := string(parts[0]); as != "" && as != user {
-		return "", errors.New("a client may act for its own user only")
+		return identity{}, errors.New("a client may act for its own user only")
 	}
 	if err := g.Check(r.Conn.Context(), user, password); err != nil {
-		return "", fmt.Errorf("user %q: %w", user, err)
+		return identity{}, fmt.Errorf("user %q: %w", user, err)
 	}
-	return user, nil
+	return g.passwordIdentity(user, Plain), nil
 }
 
 // Check returns nil if a user has this password. It takes as long for one that does not exist.

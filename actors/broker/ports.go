@@ -101,5 +101,5 @@ func (b *Broker) facts(f *doctor.Facts) {
 		f.Requests = append(f.Requests, late...)
 	}
 	f.Credits.InUse, f.Certificates = b.servers.budget.InUse(), b.certFacts()
-	f.Memory = b.memoryFacts()
+	f.Memory, f.Weaknesses = b.memoryFacts(), b.weaknesses()
 }

@@ -42,7 +42,8 @@ const (
 	KindHangingTxn      = "hanging-transaction" // a transaction does not end
 	KindStuckCompaction = "stuck-compaction"    // a partition's compaction is due and makes no progress
 	KindStalledGroup    = "stalled-group"       // a consumer group does not get on
-	KindCertificate     = "certificate"         // it expires soon, or its new files cannot be used
+	KindCertificate     = "certificate"         // a certificate or CRL expires, or cannot be used
+	KindInsecure        = "insecure"            // a secured cluster has a gap in its protection
 )
 
 // Finding is something that is wrong.

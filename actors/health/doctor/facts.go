@@ -30,6 +30,8 @@ type Facts struct {
 	Compaction []retention.Stall
 	// Certificates are those that the node shows.
 	Certificates []Certificate
+	// Weaknesses are the security problems that the node knows of.
+	Weaknesses []Weakness
 	// Members are the running members of the cluster, this node included.
 	Members []Member
 	Memory  Memory

@@ -40,7 +40,7 @@ func judge(f *Facts) []symptom {
 	for i := range f.Transactions {
 		out = append(out, judgeTransaction(&f.Transactions[i]))
 	}
-	return append(out, slices.Concat(judgeSettings(f), judgeRequests(f), judgeCredits(f), judgeDisk(f), judgeClock(f), judgeCompaction(f), judgeCertificates(f), judgeRacks(f.Racks))...)
+	return append(out, slices.Concat(judgeSettings(f), judgeRequests(f), judgeCredits(f), judgeDisk(f), judgeClock(f), judgeCompaction(f), judgeCertificates(f), judgeSecurity(f), judgeRacks(f.Racks))...)
 }
 
 // judgeLink names a node alone if it may be down. Who asks all nodes finds that out.

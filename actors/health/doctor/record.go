@@ -46,6 +46,7 @@ func (r *Record) Examine(f *Facts) []admin.Finding {
 var order = []string{
 	admin.KindSilentNode, admin.KindMisconfigured, admin.KindCutLink, admin.KindFullDisk, admin.KindSlowDisk, admin.KindStuckActor, admin.KindDamaged, admin.KindWrongClock, admin.KindLeaderless,
 	admin.KindLostAppend, admin.KindLostRequest, admin.KindCreditLeak, admin.KindUnderReplicated, admin.KindRackQuorum, admin.KindHotMailbox, admin.KindHangingTxn, admin.KindStuckCompaction, admin.KindStalledGroup, admin.KindCertificate,
+	admin.KindInsecure,
 }
 
 // Kinds returns the kinds of findings that a node itself can have, causes first.
@@ -61,7 +62,7 @@ func sortFindings(f []admin.Finding) {
 }
 
 // clusterWide are the kinds of findings that several nodes report about the same subject.
-var clusterWide = []string{admin.KindMisconfigured, admin.KindLeaderless, admin.KindCutLink, admin.KindRackQuorum}
+var clusterWide = []string{admin.KindMisconfigured, admin.KindLeaderless, admin.KindCutLink, admin.KindRackQuorum, admin.KindInsecure}
 
 // Merge returns the findings of several nodes, causes first. What several nodes find of a
 // shard without a leader or of a link is told once, and so is a node that is away.

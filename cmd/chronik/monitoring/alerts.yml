@@ -253,5 +253,11 @@ groups:
         expr: chronik_doctor_found{kind="certificate"} > 0
         labels: {severity: yellow}
         annotations:
-          summary: "a certificate of {{ $labels.instance }} expires soon, or its new files cannot be used"
-          description: "Put a new one into the files of --kafka-tls-cert and --kafka-tls-key: the node reads them by itself."
+          summary: "A certificate or CRL of {{ $labels.instance }} expires soon or cannot be used"
+          description: "'chronik doctor check' names the file and the cause. The node reloads replaced files without a restart."
+      - alert: ChronikInsecure
+        expr: chronik_doctor_found{kind="insecure"} > 0
+        labels: {severity: yellow}
+        annotations:
+          summary: "{{ $labels.instance }} is only partly secured"
+          description: "A listener, the admin API or the peer links are unprotected, or access control has a gap. 'chronik doctor check' names the setting."

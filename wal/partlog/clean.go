@@ -174,7 +174,7 @@ func (p *cleanPass) run() error {
 		left = left[n:]
 	}
 	p.horizons.known = true
-	p.l.horizons = p.horizons
+	p.l.horizons, p.l.recordTimes = p.horizons, nil
 	return nil
 }
 

@@ -72,7 +72,11 @@ func (p *cleanPass) waits(files *layout, i int, isDirty bool) (Obstacle, bool) {
 	if !isDirty || p.opts.MinLagMs <= 0 || seg.size == 0 {
 		return Obstacle{}, false
 	}
-	switch maxTs := p.v.segmentTime(files, i); {
+	maxTs := p.v.segmentTime(files, i)
+	if maxTs > p.opts.NowMs {
+		maxTs = p.recordTime(seg)
+	}
+	switch {
 	case maxTs == unknownTs:
 		return Obstacle{seg.base, errNoSegmentTime}, true
 	case maxTs > p.opts.NowMs:
@@ -80,6 +84,34 @@ func (p *cleanPass) waits(files *layout, i int, isDirty bool) (Obstacle, bool) {
 	default:
 		return Obstacle{}, maxTs > p.opts.NowMs-p.opts.MinLagMs
 	}
+}
+
+// recordTime is segmentTime without transaction markers. They carry the shard's time, which never
+// goes back: after one node's clock was ahead, all markers are in the future until it is reached.
+// The segment is read once.
+func (p *cleanPass) recordTime(seg *segment) int64 {
+	offsets := [2]int64{seg.base, seg.end}
+	if ts, known := p.l.recordTimes[offsets]; known {
+		return ts
+	}
+	ts := int64(noTimestamp)
+	err := p.each(seg, math.MinInt64, func(b batch.Batch) error {
+		if !b.IsControl() {
+			ts = max(ts, b.MaxTimestamp())
+		}
+		return nil
+	})
+	if err == nil && !hasTime(ts) {
+		ts = p.l.written(seg)
+	}
+	if err != nil || ts == unknownTs {
+		return unknownTs
+	}
+	if p.l.recordTimes == nil {
+		p.l.recordTimes = make(map[[2]int64]int64)
+	}
+	p.l.recordTimes[offsets] = ts
+	return ts
 }
 
 // noteObstacle reports an obstacle if the segments behind it would make a cleaning due.

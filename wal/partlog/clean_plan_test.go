@@ -99,6 +99,27 @@ func TestCleaningNamesItsObstacle(t *testing.T) {
 	require.Zero(t, obstacle(Cleaning{}))
 }
 
+// Goal: a transaction marker from a clock that was ahead does not hold up compaction, and the
+// minimum lag still counts from the records beside it.
+func TestFutureMarkerDoesNotHoldUpCompaction(t *testing.T) {
+	t.Parallel()
+	r := plainRig(t)
+	r.append(batch.None, 5, true, keyValue{"k", []byte("v")})
+	r.now += time.Hour.Milliseconds()
+	r.end(5, true)
+	r.now -= time.Hour.Milliseconds()
+	r.fillKeys(20, 3)
+	require.NoError(t, r.flush())
+	for _, due := range []bool{false, true} {
+		done, err := r.clean(Cleaning{MinLagMs: 1000})
+		require.NoError(t, err)
+		require.Zero(t, done.Obstacle)
+		require.Equal(t, due, done.Segments > 0)
+		r.now += 2000
+	}
+	r.check()
+}
+
 // Goal: the compaction lags count from the time of writing if records have no timestamps.
 func TestUntimedRecordsAreCleanedAfterTheirLag(t *testing.T) {
 	t.Parallel()

@@ -43,6 +43,8 @@ type Log struct {
 	rebuilding                atomic.Bool // see rebuildingName
 
 	horizons horizons // guarded by the store's cleanMu
+	// recordTimes caches cleanPass.recordTime by a segment's offsets. Guarded by the store's cleanMu.
+	recordTimes map[[2]int64]int64
 
 	// generation is that of the newest segment that the cleaner made. Written
 	// when the directory is first looked at, then used by the cleaner only.

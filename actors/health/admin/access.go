@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -11,83 +12,92 @@ import (
 )
 
 // Access controls who may use the admin API. The probes /ready, /serving and /health are always
-// open, also without TLS: they reveal nothing sensitive, and load balancers need them.
+// public, also without TLS, because load balancers need them.
 type Access struct {
-	// TLS encrypts; nil: nothing is.
+	// TLS is required for all routes but the probes; nil disables TLS.
 	TLS *tls.Config
-	// User returns whose request it is; nil: everybody is let in, and may do everything.
-	// [ErrLogin] asks for credentials, any other error says why nobody can log in now.
+	// User authenticates a request; nil disables authentication and authorization.
+	// [ErrLogin] results in status 401, any other error in 503.
 	User func(r *http.Request) (string, error)
-	// Allowed tells if a user may look, or change something.
-	Allowed func(user string, r *http.Request, change bool) bool
-	// Done is told of each request that was refused or that changes something, with its
-	// status and what was read of its body. nil: nobody is.
+	// Allowed reports whether a user has DESCRIBE on the cluster, or ALTER if alter is set. If it
+	// is nil, no authenticated user has either.
+	Allowed func(user string, r *http.Request, alter bool) bool
+	// Done receives each rejected request and each request to an audited route, with its status
+	// and, if the route declares it, the part of the body that was read. It may be nil.
 	Done func(r *http.Request, user string, status int, body string)
 }
 
-// ErrLogin is why a request without good credentials is refused. It does not tell whether the
-// user exists.
-var ErrLogin = errors.New("a user's name and password are needed here, or a certificate")
+// ErrLogin rejects a request without valid credentials. It does not reveal whether the user exists.
+var ErrLogin = errors.New("authentication is required: send a valid user name and password, or a client certificate")
 
-// isOpen reports whether a request is a probe, which needs no credentials.
-func isOpen(r *http.Request) bool {
-	return r.URL.Path == "/ready" || r.URL.Path == "/serving" || r.URL.Path == "/health"
+// rejection is the response to a request that fails a check.
+type rejection struct {
+	status int
+	reason string
 }
 
-// checked lets those requests pass that may.
-func (a *Access) checked(next http.Handler) http.Handler {
+// protect enforces the permission, body limit and auditing that a route declares.
+func (a *Access) protect(rt route) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		c, _ := r.Context().Value(connKey{}).(*conn)
-		if c != nil {
+		if c, ok := r.Context().Value(connKey{}).(*conn); ok {
 			r.TLS = c.state()
 		}
-		change := r.Method != http.MethodGet && r.Method != http.MethodHead
-		user := ""
-		refuse := func(status int, reason string) {
-			a.done(r, user, status, "")
-			answer(w, status, failure{reason})
-		}
-		switch {
-		case isOpen(r):
-			next.ServeHTTP(w, r)
-			return
-		case a.TLS != nil && r.TLS == nil:
-			refuse(http.StatusForbidden, "this address is encrypted: ask with https, or --tls")
-			return
-		case a.User != nil:
-			var err error
-			user, err = a.User(r)
-			if errors.Is(err, ErrLogin) {
+		user, rejected := a.authorize(r, rt.permission)
+		if rejected != nil {
+			if rejected.status == http.StatusUnauthorized {
 				w.Header().Set("WWW-Authenticate", `Basic realm="chronik", charset="UTF-8"`)
-				refuse(http.StatusUnauthorized, err.Error())
-				return
 			}
-			if err != nil {
-				refuse(http.StatusServiceUnavailable, err.Error())
-				return
-			}
-			if !a.Allowed(user, r, change) {
-				operation := "DESCRIBE"
-				if change {
-					operation = "ALTER"
-				}
-				refuse(http.StatusForbidden, "user "+user+" may not: this needs "+operation+" on the cluster")
-				return
-			}
-		}
-		if !change {
-			next.ServeHTTP(w, r)
+			a.done(r, user, rejected.status, "")
+			answer(w, rejected.status, failure{rejected.reason})
 			return
 		}
-		told := &outcome{ResponseWriter: w, status: http.StatusOK}
+		r.Body = http.MaxBytesReader(w, r.Body, rt.bodyBytesMax)
+		if rt.audit == auditRejections {
+			rt.serve(w, r)
+			return
+		}
 		var body strings.Builder
-		r.Body = struct {
-			io.Reader
-			io.Closer
-		}{io.TeeReader(io.LimitReader(r.Body, requestBytesMax+1), &body), r.Body}
-		next.ServeHTTP(told, r)
-		a.done(r, user, told.status, body.String())
+		if rt.audit == auditBody {
+			r.Body = struct {
+				io.Reader
+				io.Closer
+			}{io.TeeReader(r.Body, &body), r.Body}
+		}
+		result := &outcome{ResponseWriter: w, status: http.StatusOK}
+		rt.serve(result, r)
+		a.done(r, user, result.status, body.String())
 	})
+}
+
+// authorize returns the user of a request, and a rejection unless the user has the permission.
+func (a *Access) authorize(r *http.Request, needed permission) (string, *rejection) {
+	operation := "DESCRIBE"
+	switch needed {
+	case public:
+		return "", nil
+	case describe:
+	case alter:
+		operation = "ALTER"
+	default:
+		return "", &rejection{http.StatusForbidden, "this route declares no permission and is disabled: report this as a bug"}
+	}
+	if a.TLS != nil && r.TLS == nil {
+		return "", &rejection{http.StatusForbidden, "this admin API requires TLS: use https, or --tls"}
+	}
+	if a.User == nil {
+		return "", nil
+	}
+	user, err := a.User(r)
+	switch {
+	case errors.Is(err, ErrLogin):
+		return user, &rejection{http.StatusUnauthorized, err.Error()}
+	case err != nil:
+		return user, &rejection{http.StatusServiceUnavailable, err.Error()}
+	case a.Allowed == nil || !a.Allowed(user, r, needed == alter):
+		return user, &rejection{http.StatusForbidden, fmt.Sprintf(
+			"user %s is not authorized: this needs %s on the cluster, which `chronik acl add` grants", user, operation)}
+	}
+	return user, nil
 }
 
 func (a *Access) done(r *http.Request, user string, status int, body string) {
@@ -96,7 +106,7 @@ func (a *Access) done(r *http.Request, user string, status int, body string) {
 	}
 }
 
-// outcome notes the status of an answer.
+// outcome records the status of a response.
 type outcome struct {
 	http.ResponseWriter
 	status int
@@ -108,7 +118,7 @@ func (o *outcome) WriteHeader(status int) {
 	o.ResponseWriter.WriteHeader(status)
 }
 
-// connKey is where a request's context has its connection.
+// connKey is the context key of a request's connection.
 type connKey struct{}
 
 func withConn(ctx context.Context, nc net.Conn) context.Context {

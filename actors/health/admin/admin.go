@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
 // Options configure a [Server].
@@ -65,57 +64,14 @@ type Server struct {
 	ln   net.Listener
 }
 
-// New creates a server for an open listener.
+// New creates a server for an open listener. The table in routes.go lists its endpoints.
 //
-//	GET /ready    200 if the node serves and has caught up, 503 with the reasons
-//	              if not; "degraded" names what does not work meanwhile
-//	GET /serving  the same without the catch-up: 200 if Kafka clients are served
-//	GET /health   200 if the process works, 503 with what is wrong if not
-//	GET /metrics  Prometheus text format
-//	GET /api/v1/cluster           the cluster as JSON, see Cluster
-//	GET /api/v1/cluster/can-stop  whether a node can be stopped, see StopQuery
-//	                              and StopCheck
-//	GET /api/v1/doctor            what the node finds wrong as JSON, see Diagnosis
-//	GET /api/v1/overview          all of it at a glance as JSON, see Overview
-//	GET /                         the same as a page for people
-//	GET /debug/pprof/             profiles of the process, see net/http/pprof
-//	GET /api/v1/topics            the topics as JSON, see Topic
-//	GET /api/v1/compare           the replicas of a partition compared, see
-//	                              CompareQuery and Comparison
-//	POST /api/v1/cluster/ACTION   a Change as JSON, answered by Progress
-//	POST /api/v1/invitations      an Invite as JSON, answered by an Invitation
-//	GET /api/v1/chaos             injected faults as JSON, see chaos.Status
-//	POST /api/v1/chaos/faults     a chaos.Request as JSON, answered by a chaos.Fault
-//	DELETE /api/v1/chaos/faults[/ID]   end one fault or all, answered by Cleared
-//
-// A node that does not let itself be broken answers those of chaos with 403.
-//
-// Apart from the first three, requests may need credentials, see Access. A refused one is answered
-// with 401 or 403.
-//
-// The API answers errors with {"error": "a sentence"}. Changes need the content
-// type application/json, which keeps web pages from asking for them. Pages that take the
-// node's address for their own name are told from it by that name.
+// Errors are returned as {"error": "a sentence"}. Changes require the content type
+// application/json, so that other web sites cannot submit them from a browser.
 func New(opts Options, ln net.Listener) *Server {
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /ready", state("ready", opts.Ready, opts.Degraded))
-	mux.HandleFunc("GET /serving", state("serving", opts.Serving, opts.Degraded))
-	mux.HandleFunc("GET /health", state("healthy", opts.Health, nil))
-	mux.Handle("GET /metrics", promhttp.HandlerFor(opts.Gatherer, promhttp.HandlerOpts{}))
-	a := api{opts}
-	mux.HandleFunc("GET /api/v1/cluster", a.cluster)
-	mux.HandleFunc("GET /api/v1/cluster/can-stop", a.canStop)
-	mux.HandleFunc("GET /api/v1/doctor", a.doctor)
-	mux.HandleFunc("GET /api/v1/overview", a.overview)
-	mux.HandleFunc("GET /{$}", a.page)
-	profiles(mux)
-	mux.HandleFunc("GET /api/v1/topics", a.topics)
-	mux.HandleFunc("GET /api/v1/compare", a.compare)
-	mux.HandleFunc("POST /api/v1/cluster/{action}", a.change)
-	mux.HandleFunc("POST /api/v1/invitations", a.invite)
-	a.chaosRoutes(mux)
 	return &Server{ln: limit(ln, cmp.Or(opts.ConnsMax, defaultConnsMax), opts.Access.TLS), http: &http.Server{
-		Handler: guarded(opts.Access.checked(mux), opts.Names), ConnContext: withConn, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
+		Handler:     newHandler(api{opts}.routes(), &opts.Access, opts.Names),
+		ConnContext: withConn, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
 	}}
 }
 

@@ -8,9 +8,6 @@ import (
 	"net/http"
 )
 
-// requestBytesMax bounds a request's body.
-const requestBytesMax = 64 << 10
-
 type api struct{ opts Options }
 
 func (a api) cluster(w http.ResponseWriter, r *http.Request) {
@@ -47,7 +44,7 @@ func readJSON(w http.ResponseWriter, r *http.Request, into any) bool {
 		answer(w, http.StatusUnsupportedMediaType, failure{"the content type must be application/json"})
 		return false
 	}
-	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, requestBytesMax))
+	d := json.NewDecoder(r.Body)
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
 		answer(w, http.StatusBadRequest, failure{"the request is not understood: " + err.Error()})

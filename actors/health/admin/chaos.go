@@ -29,24 +29,22 @@ type Cleared struct {
 	Cleared int `json:"cleared"` // faults that were active
 }
 
-// chaosRoutes adds the endpoints of the chaos agent.
-func (a api) chaosRoutes(mux *http.ServeMux) {
-	mux.HandleFunc("GET /api/v1/chaos", a.withChaos(func(w http.ResponseWriter, _ *http.Request, c Chaos) {
-		answer(w, http.StatusOK, c.Status())
-	}))
-	mux.HandleFunc("POST /api/v1/chaos/faults", a.withChaos(injectFault))
-	mux.HandleFunc("DELETE /api/v1/chaos/faults", a.withChaos(func(w http.ResponseWriter, r *http.Request, c Chaos) {
-		n, err := c.ClearAll(r.Context())
-		answerChaos(w, Cleared{n}, err)
-	}))
-	mux.HandleFunc("DELETE /api/v1/chaos/faults/{id}", a.withChaos(func(w http.ResponseWriter, r *http.Request, c Chaos) {
-		id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
-		if err != nil {
-			answer(w, http.StatusBadRequest, failure{"a fault's id is a number"})
-			return
-		}
-		answerChaos(w, Cleared{1}, c.Clear(r.Context(), id))
-	}))
+func chaosStatus(w http.ResponseWriter, _ *http.Request, c Chaos) {
+	answer(w, http.StatusOK, c.Status())
+}
+
+func clearFaults(w http.ResponseWriter, r *http.Request, c Chaos) {
+	n, err := c.ClearAll(r.Context())
+	answerChaos(w, Cleared{n}, err)
+}
+
+func clearFault(w http.ResponseWriter, r *http.Request, c Chaos) {
+	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
+	if err != nil {
+		answer(w, http.StatusBadRequest, failure{"a fault's id is a number"})
+		return
+	}
+	answerChaos(w, Cleared{1}, c.Clear(r.Context(), id))
 }
 
 // withChaos answers requests to a node that must not or cannot be broken.

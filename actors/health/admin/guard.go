@@ -16,13 +16,12 @@ const AnyName = "*"
 // privateDomains are those in which no web site of others can be.
 var privateDomains = []string{"localhost", "local", "internal", "svc", "home.arpa"}
 
-// guarded refuses what a page of another web site asks for. Such a page can give its own host
-// name the node's address (DNS rebinding), and then ask as if it came from here: only the name
-// tells. The probes are exempt: they reveal nothing sensitive, and some load balancers send
-// names of their own.
-func guarded(next http.Handler, names []string) http.Handler {
+// guarded rejects requests from pages of other web sites. Such a page can resolve its own host
+// name to the node's address (DNS rebinding), so only the Host header identifies it. anyHost
+// skips that check for the probes, because some load balancers send names of their own.
+func guarded(next http.Handler, names []string, anyHost bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !isOpen(r) && !isOwnName(hostOf(r.Host), names) {
+		if !anyHost && !isOwnName(hostOf(r.Host), names) {
 			refuseName(w, hostOf(r.Host))
 			return
 		}

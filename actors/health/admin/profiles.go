@@ -1,16 +1,15 @@
 package admin
 
 import (
+	"io"
 	"net/http"
-	"net/http/pprof" //nolint:gosec // it is served by the guarded admin API alone
+	"os"
 )
 
-// profiles serves those of the running process.
-func profiles(mux *http.ServeMux) {
-	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
-	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
-	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
-	mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
-	mux.HandleFunc("POST /debug/pprof/symbol", pprof.Symbol)
+// commandLine serves the path of the binary without its arguments. They can hold secrets, such as
+// --secure-token or the flags of a program that embeds the broker.
+func commandLine(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	io.WriteString(w, os.Args[0]) //nolint:errcheck,gosec // the client went away; plain text
 }

@@ -15,16 +15,14 @@ import (
 	"chronik/cluster/authz"
 )
 
-// AdminAccess controls who may use AdminAddr. /ready, /serving and /health are always open.
-// The zero value lets everybody do everything.
+// AdminAccess controls who may use AdminAddr. /ready, /serving and /health are always public.
+// The zero value allows every request.
 type AdminAccess struct {
-	// Cert and Key are PEM files that encrypt it, read again when they change.
+	// Cert and Key are PEM files that enable TLS. They are reloaded when they change.
 	Cert, Key string
-	// Login asks for a user's name and password (HTTP Basic), as listeners of the protocol
-	// SASL_SSL do.
+	// Login requires authentication (HTTP Basic) with the users of the SASL listeners.
 	Login bool
-	// ClientCA is a PEM file that vouches for the certificates of clients, who then need no
-	// password.
+	// ClientCA is a PEM file with the CA of client certificates, which replace the password.
 	ClientCA string
 }
 
@@ -38,7 +36,7 @@ func (a *AdminAccess) validate() error {
 	return nil
 }
 
-// open reads the files, nil if there are none.
+// open loads the TLS files. It returns nil if there are none.
 func (a *AdminAccess) open() (*certs.Store, error) {
 	if a.Cert == "" {
 		return nil, nil
@@ -50,7 +48,7 @@ func (a *AdminAccess) open() (*certs.Store, error) {
 	return store, nil
 }
 
-// adminAccess returns who may use the admin address.
+// adminAccess returns the authentication, authorization and auditing of the admin API.
 func (b *Broker) adminAccess() (a admin.Access) {
 	a.Done = func(r *http.Request, user string, status int, body string) {
 		e := audit.Event{User: user, From: r.RemoteAddr, Request: r.Method + " " + r.URL.Path, Result: audit.OK}
@@ -70,26 +68,32 @@ func (b *Broker) adminAccess() (a admin.Access) {
 		a.User = func(r *http.Request) (string, error) { return b.adminUser(gate, r) }
 		a.Allowed = b.adminRights()
 	}
+	b.countAdminFailures(&a)
+	b.announceAdminAccess()
 	return a
 }
 
-// adminUser returns the user whose request it is.
+// adminUser authenticates a request.
 func (b *Broker) adminUser(gate *login.Gate, r *http.Request) (string, error) {
 	if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
 		return b.userOf(r.TLS.VerifiedChains[0][0])
 	}
 	user, password, given := r.BasicAuth()
-	if !given || user == "" {
+	if !given {
 		return "", admin.ErrLogin
 	}
-	if b.node.Image.Load() == nil {
+	image := b.node.Image.Load()
+	if image == nil {
 		return "", errors.New("this node is starting and does not know the cluster's users yet; /ready says what it waits for")
 	}
-	if err := gate.Check(r.Context(), user, password); err != nil {
-		gate.Hold(r.Context())
-		return user, admin.ErrLogin
+	logins := basicLogins(user, password, hasPassword(image))
+	for _, l := range logins {
+		if gate.Check(r.Context(), l.user, l.password) == nil {
+			return l.user, nil
+		}
 	}
-	return user, nil
+	gate.Hold(r.Context())
+	return logins[0].user, admin.ErrLogin
 }
 
 // adminRights returns what tells if a user may look at the cluster, or change it, by the ACLs of

@@ -22,6 +22,9 @@ type Access struct {
 	// Allowed reports whether a user has DESCRIBE on the cluster, or ALTER if alter is set. If it
 	// is nil, no authenticated user has either.
 	Allowed func(user string, r *http.Request, alter bool) bool
+	// CertificateRejected receives each TLS handshake that fails for its client certificate. It
+	// may be nil.
+	CertificateRejected func(from net.Addr, err error)
 	// Done receives each rejected request and each request to an audited route, with its status
 	// and, if the route declares it, the part of the body that was read. It may be nil.
 	Done func(r *http.Request, user string, status int, body string)

@@ -69,7 +69,7 @@ type Server struct {
 // Errors are returned as {"error": "a sentence"}. Changes require the content type
 // application/json, so that other web sites cannot submit them from a browser.
 func New(opts Options, ln net.Listener) *Server {
-	return &Server{ln: limit(ln, cmp.Or(opts.ConnsMax, defaultConnsMax), opts.Access.TLS), http: &http.Server{
+	return &Server{ln: limit(ln, cmp.Or(opts.ConnsMax, defaultConnsMax), &opts.Access), http: &http.Server{
 		Handler:     newHandler(api{opts}.routes(), &opts.Access, opts.Names),
 		ConnContext: withConn, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
 	}}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"crypto/tls"
+	"errors"
 	"io"
 	"net"
 	"sync"
@@ -28,15 +29,15 @@ const (
 // connections that somebody forgot keep nobody out.
 type limited struct {
 	net.Listener
-	most int
-	tls  *tls.Config // of connections that begin so; nil: of none
+	most   int
+	access *Access
 
 	mu   sync.Mutex
 	open map[*conn]struct{}
 }
 
-func limit(ln net.Listener, most int, encrypted *tls.Config) *limited {
-	return &limited{Listener: ln, most: most, tls: encrypted, open: make(map[*conn]struct{})}
+func limit(ln net.Listener, most int, access *Access) *limited {
+	return &limited{Listener: ln, most: most, access: access, open: make(map[*conn]struct{})}
 }
 
 // conn knows when it moved something last, and what it is: encrypted or not, which its first
@@ -93,16 +94,25 @@ func (c *conn) touch() { c.moved.Store(time.Now().UnixNano()) }
 // tlsByte begins each TLS connection, and no request.
 const tlsByte = 0x16
 
-// begin finds out what the connection is.
+// begin detects whether the connection uses TLS, and if so runs the handshake.
 func (c *conn) begin() error {
 	c.looked = true
 	if _, err := io.ReadFull(c.Conn, c.first[:]); err != nil {
 		return err
 	}
-	if c.first[0] == tlsByte {
-		c.inside.Store(tls.Server(&begun{Conn: c.Conn, rest: c.first[:]}, c.in.tls))
+	if c.first[0] != tlsByte {
+		return nil
 	}
-	return nil
+	inside := tls.Server(&begun{Conn: c.Conn, rest: c.first[:]}, c.in.access.TLS)
+	c.inside.Store(inside)
+	err := inside.Handshake() //nolint:noctx // the server's read deadline bounds it
+	if report := c.in.access.CertificateRejected; err != nil && report != nil {
+		// A certificate that verifies can still fail a later check, such as revocation.
+		if _, invalid := errors.AsType[*tls.CertificateVerificationError](err); invalid || len(inside.ConnectionState().PeerCertificates) > 0 {
+			report(c.RemoteAddr(), err)
+		}
+	}
+	return err
 }
 
 // begun is a connection of which a part was read.
@@ -124,7 +134,7 @@ func (c *begun) Read(b []byte) (int, error) {
 // Read implements net.Conn.
 func (c *conn) Read(b []byte) (int, error) {
 	defer c.touch()
-	if c.in.tls != nil && !c.looked {
+	if c.in.access.TLS != nil && !c.looked {
 		if err := c.begin(); err != nil {
 			return 0, err
 		}

@@ -11,11 +11,14 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"chronik/cmd/chronik/access"
 )
 
 const (
@@ -45,13 +48,43 @@ type adminFlags struct {
 	json bool
 	wait time.Duration // bounds one request; 0: adminAnswerTimeout
 
-	access accessFlags
+	access    accessFlags
+	plaintext bool // use plain HTTP regardless of the TLS settings
 }
 
 func (f *adminFlags) add(cmd *cobra.Command, jsonUsage string) {
 	cmd.Flags().StringVar(&f.addr, "admin", "", "admin address of any node, HOST[:PORT] (or CHRONIK_ADMIN; default "+defaultAdmin+")")
 	cmd.Flags().BoolVar(&f.json, "json", false, jsonUsage)
+	cmd.Flags().BoolVar(&f.plaintext, "admin-plaintext", false,
+		"reach the admin API over plain HTTP, credentials included, even if the client settings use TLS (or CHRONIK_ADMIN_PLAINTEXT=true)")
 	f.access.add(cmd)
+}
+
+// send sends a request with the command's TLS settings and credentials. An explicit --tls
+// overrides CHRONIK_ADMIN_PLAINTEXT.
+func (f *adminFlags) send(req *http.Request, wait time.Duration) (*http.Response, error) {
+	if f.plaintext && f.access.tls {
+		return nil, usagef("only one of --tls and --admin-plaintext can be given")
+	}
+	client, err := f.access.client()
+	if err != nil {
+		return nil, err
+	}
+	do := client.Do
+	if fromEnv, _ := strconv.ParseBool(os.Getenv(envPrefix + "ADMIN_PLAINTEXT")); f.plaintext || fromEnv && !f.access.tls {
+		do = client.DoPlaintext
+	}
+	resp, err := do(req)
+	switch {
+	case err == nil:
+		return resp, nil
+	case errors.Is(err, access.ErrNoTLS), errors.Is(err, access.ErrExposed):
+		return nil, fmt.Errorf("cannot use the admin API at %s: %w", req.URL.Host, err)
+	}
+	if why := f.access.refusal(err); why != "" {
+		err = errors.New(why)
+	}
+	return nil, adminUnreachable(req.URL.Host, wait, err)
 }
 
 // addresses returns the admin APIs to use, with ports: those of the flag, or else of CHRONIK_ADMIN,
@@ -116,8 +149,7 @@ func (f *adminFlags) do(ctx context.Context, method, path string, body []byte, o
 	if err != nil {
 		return err
 	}
-	client, err := f.access.client()
-	if err != nil {
+	if _, err := f.access.client(); err != nil { // before the timeout starts: it may prompt for a password
 		return err
 	}
 	wait := cmp.Or(f.wait, adminAnswerTimeout)
@@ -128,12 +160,9 @@ func (f *adminFlags) do(ctx context.Context, method, path string, body []byte, o
 		return usagef("--admin %q: %w", addr, err)
 	}
 	req.Header.Set("Content-Type", "application/json")
-	resp, err := client.Do(req)
+	resp, err := f.send(req, wait)
 	if err != nil {
-		if why := f.access.refusal(err); why != "" {
-			err = errors.New(why)
-		}
-		return adminUnreachable(addr, wait, err)
+		return err
 	}
 	defer resp.Body.Close()
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, answerBytesMax))

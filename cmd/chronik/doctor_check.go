@@ -181,18 +181,18 @@ func (f *adminFlags) check(ctx context.Context) (*checkup, error) {
 func (f *adminFlags) askAll(ctx context.Context, all []answer) {
 	var wg sync.WaitGroup
 	for i := range all {
-		wg.Go(func() { all[i].ask(ctx, f.access) })
+		wg.Go(func() { all[i].ask(ctx, f) })
 	}
 	wg.Wait()
 }
 
-func (a *answer) ask(ctx context.Context, access accessFlags) {
+func (a *answer) ask(ctx context.Context, f *adminFlags) {
 	if a.addr == "" {
 		a.err = errors.New("its admin address is not known")
 		return
 	}
 	a.d = new(admin.Diagnosis)
-	a.err = (&adminFlags{addr: a.addr, wait: checkWait, access: access}).get(ctx, "/api/v1/doctor", a.d)
+	a.err = (&adminFlags{addr: a.addr, wait: checkWait, access: f.access, plaintext: f.plaintext}).get(ctx, "/api/v1/doctor", a.d)
 	if a.err == nil && a.peer != nil && a.d.Node != a.peer.ID {
 		a.err = fmt.Errorf("at its admin address %s answers node %d: name the addresses of all nodes with --admin", a.addr, a.d.Node)
 	}

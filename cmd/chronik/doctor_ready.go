@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"chronik/cmd/chronik/access"
 	"chronik/protocol/text"
 )
 
@@ -28,7 +29,8 @@ before you stop the next node. The exit code is 0 if the node is ready, and 1 if
 not or does not respond; the error says why.
 
 --json prints what the node serves at /ready: an object with ready, reasons and
-degraded (what does not work meanwhile).`,
+degraded (what does not work meanwhile). /ready needs no credentials, so the command
+uses plain HTTP unless --tls, --tls-ca or --tls-cert is given.`,
 		Example: `  chronik doctor ready
   chronik doctor ready --wait 1m && chronik topic create orders
   systemctl restart chronik && chronik doctor ready --wait 1h`,
@@ -41,7 +43,7 @@ degraded (what does not work meanwhile).`,
 			ctx, cancel := context.WithTimeout(cmd.Context(), max(wait, adminAnswerTimeout))
 			defer cancel()
 			for begin := time.Now(); ; time.Sleep(readyPause) {
-				r, err := askReady(ctx, addr)
+				r, err := f.askReady(ctx, addr)
 				if err != nil && time.Since(begin)+readyPause < wait {
 					continue
 				}
@@ -68,14 +70,18 @@ type readiness struct {
 }
 
 // askReady returns an error if the node is not ready, with its answer if it gave one.
-func askReady(ctx context.Context, addr string) (*readiness, error) {
+func (f *adminFlags) askReady(ctx context.Context, addr string) (*readiness, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/ready", nil)
 	if err != nil {
 		return nil, usagef("--admin %q: %w", addr, err)
 	}
-	resp, err := http.DefaultClient.Do(req)
+	if !f.access.tls && f.access.ca+f.access.cert == "" {
+		// The probe is public, and a settings file may not exist before the node has started.
+		f = &adminFlags{plaintext: true, access: accessFlags{made: new(access.Client)}}
+	}
+	resp, err := f.send(req, adminAnswerTimeout)
 	if err != nil {
-		return nil, adminUnreachable(addr, adminAnswerTimeout, err)
+		return nil, err
 	}
 	defer resp.Body.Close()
 	r := &readiness{}

@@ -8,51 +8,75 @@ import (
 	"strings"
 )
 
-// errBare is why a password is not sent.
-var errBare = errors.New("it asks for a password and does not encrypt: ask on the node's own machine, or have it encrypt with --admin-tls-cert")
+// ErrNoTLS reports an admin API that serves plain HTTP to a client that is configured for TLS.
+var ErrNoTLS = errors.New("it does not serve TLS, which the client's settings require: " +
+	"start the node with --admin-tls-cert, or allow plain HTTP with --admin-plaintext")
 
-// Do sends a request to a node's admin address as these settings say: encrypted, and as their
-// user. An address that does not encrypt is asked without the password; only if it wants
-// one, and nobody can overhear it or the mechanism would show it as well, it gets it.
+// ErrExposed reports that credentials were withheld from an admin API without TLS.
+var ErrExposed = errors.New("it requires credentials but does not serve TLS: " +
+	"start the node with --admin-tls-cert, run the command on its machine, or send them unencrypted with --admin-plaintext")
+
+// Do sends a request to a node's admin API. With TLS settings it uses HTTPS and nothing else.
+// Without them it sends credentials only if the node requires them, and only over loopback or
+// if the SASL mechanism sends them unencrypted too.
 func (c *Client) Do(req *http.Request) (*http.Response, error) {
-	if c.tls != nil {
-		secure := req.Clone(req.Context())
-		secure.URL.Scheme = "https"
-		if c.user != "" {
-			secure.SetBasicAuth(c.user, c.password)
-		}
-		resp, err := c.http.Do(secure)
-		if !errors.Is(err, http.ErrSchemeMismatch) {
-			return resp, err
-		}
-		if err := rewind(req); err != nil {
-			return nil, err
-		}
+	if c.tls == nil {
+		host := req.URL.Hostname()
+		return c.doPlaintext(req, c.shows || host == "localhost" || net.ParseIP(host).IsLoopback())
 	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil || resp.StatusCode != http.StatusUnauthorized || c.user == "" {
+	secure := req.Clone(req.Context())
+	secure.URL.Scheme = "https"
+	c.authenticate(secure)
+	resp, err := send(c.http, secure)
+	if errors.Is(err, http.ErrSchemeMismatch) {
+		return nil, ErrNoTLS
+	}
+	return resp, err
+}
+
+// DoPlaintext sends a request over plain HTTP regardless of the TLS settings, with credentials if
+// the node requires them. It is for users who explicitly chose that.
+func (c *Client) DoPlaintext(req *http.Request) (*http.Response, error) {
+	return c.doPlaintext(req, true)
+}
+
+func (c *Client) doPlaintext(req *http.Request, mayExpose bool) (*http.Response, error) {
+	resp, err := send(http.DefaultClient, req)
+	if err != nil || resp.StatusCode != http.StatusUnauthorized || !c.LogsIn() {
 		return resp, err
 	}
 	io.Copy(io.Discard, io.LimitReader(resp.Body, answerBytesMax)) //nolint:errcheck // it is not needed
 	resp.Body.Close()
-	ip := net.ParseIP(req.URL.Hostname())
-	if near := ip != nil && ip.IsLoopback() || req.URL.Hostname() == "localhost"; !near && (c.tls != nil || !c.shows) {
-		return nil, errBare
+	if !mayExpose {
+		return nil, ErrExposed
 	}
-	if err := rewind(req); err != nil {
-		return nil, err
-	}
-	req.SetBasicAuth(c.user, c.password)
-	return http.DefaultClient.Do(req)
-}
-
-// rewind makes a request's body ready to be sent again.
-func rewind(req *http.Request) (err error) {
+	again := req.Clone(req.Context())
 	if req.GetBody != nil {
-		req.Body, err = req.GetBody()
+		if again.Body, err = req.GetBody(); err != nil {
+			return nil, err
+		}
 	}
-	return err
+	c.authenticate(again)
+	return send(http.DefaultClient, again)
 }
 
-// isPlain tells if a mechanism sends the password.
+// authenticate adds the client's credentials, if it has any, to a request.
+func (c *Client) authenticate(req *http.Request) {
+	if c.user != "" {
+		req.SetBasicAuth(c.user, c.password)
+	}
+}
+
+// send follows no redirect of a request with TLS or credentials, because it could lead to plain
+// HTTP or to another port.
+func send(client *http.Client, req *http.Request) (*http.Response, error) {
+	if req.URL.Scheme == "http" && req.Header.Get("Authorization") == "" {
+		return client.Do(req) //nolint:gosec // the user names the address
+	}
+	direct := *client
+	direct.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return direct.Do(req) //nolint:gosec // the user names the address
+}
+
+// isPlain reports whether a mechanism sends the password.
 func isPlain(mechanism string) bool { return strings.EqualFold(mechanism, "PLAIN") }

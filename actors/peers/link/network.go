@@ -200,9 +200,9 @@ func (n *Network) seen(name string) *seen {
 	return s
 }
 
-// admit decides about a peer's hello. certNames are the names in the peer's
-// certificate, nil without one.
-func (n *Network) admit(h hello, certNames []string) answer {
+// admit decides about a peer's hello. misnamed is why the peer's certificate is not valid for
+// the name in it, or nil.
+func (n *Network) admit(h hello, misnamed error) answer {
 	self := &n.opts.Self
 	a := answer{epoch: self.BootEpoch, name: self.Name, cluster: self.ClusterID()}
 	switch {
@@ -210,8 +210,8 @@ func (n *Network) admit(h hello, certNames []string) answer {
 		a.sentence = fmt.Sprintf("%s has dialed itself, or a second node bears this name", h.name)
 	case h.target != self.Name:
 		a.sentence = fmt.Sprintf("this is %s, not %s", self.Name, h.target)
-	case len(certNames) > 0 && !slices.Contains(certNames, h.name):
-		a.sentence = fmt.Sprintf("the certificate is for %v, not for %s", certNames, h.name)
+	case misnamed != nil:
+		a.sentence = misnamed.Error()
 	case a.cluster != "" && h.cluster != "" && a.cluster != h.cluster:
 		a.sentence = fmt.Sprintf("%s belongs to cluster %s, %s to %s", self.Name, a.cluster, h.name, h.cluster)
 	case a.cluster != "" && h.cluster != "":

@@ -53,9 +53,8 @@ type Options struct {
 	// Listener accepts the peers' connections; the network closes it.
 	Listener net.Listener
 	// TLS, if set, returns what new connections are encrypted with, in both
-	// directions. Peers must show a certificate that the pool in RootCAs vouches
-	// for, and that is good for clients and servers; one that has DNS names must
-	// have the peer's name among them.
+	// directions. Peers need a certificate that is signed by a CA in RootCAs, is
+	// valid for clients and servers, and passes [CheckName].
 	TLS func() *tls.Config
 	// PlainToo lets peers that do not encrypt take part, while the nodes of a
 	// cluster get their certificates one after the other.

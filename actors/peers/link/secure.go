@@ -13,18 +13,18 @@ import (
 	"time"
 )
 
-// tlsByte begins each TLS connection, and none that begins with helloMagic.
+// tlsByte is the first byte of every TLS connection. helloMagic starts with another.
 const tlsByte = 0x16
 
-// open connects to a peer, encrypted if this node encrypts. A peer that does not is spoken to
-// as it wishes, if that is allowed.
+// open connects to a peer, with TLS if this node has a certificate. With PlainToo it falls back to
+// plaintext for a peer that has none.
 func (s *sockets) open(ctx context.Context, req dialRequest) (net.Conn, error) {
 	var d net.Dialer
 	nc, err := d.DialContext(ctx, "tcp", req.addr)
 	if err != nil || s.n.opts.TLS == nil {
 		return nc, err
 	}
-	tc := tls.Client(nc, clientConfig(s.n.opts.TLS(), req.hello.target))
+	tc := tls.Client(nc, clientConfig(s.n.opts.TLS(), req.hello.target, req.addr))
 	err = tc.HandshakeContext(ctx)
 	if err == nil {
 		return tc, nil
@@ -36,13 +36,13 @@ func (s *sockets) open(ctx context.Context, req dialRequest) (net.Conn, error) {
 	return nil, fmt.Errorf("TLS with %s: %w", req.addr, err)
 }
 
-// isPlain tells if a handshake may have failed since the peer took it for no hello, upon which
-// it hangs up. Who encrypts says what is wrong.
+// isPlain reports whether a handshake may have failed because the peer does not use TLS. Such a
+// peer closes the connection, whereas one with TLS sends an alert.
 func isPlain(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.As(err, new(tls.RecordHeaderError))
 }
 
-// unwrap returns what a peer says inside the connection that it has made.
+// unwrap performs the TLS handshake of an accepted connection, if it uses TLS.
 func (s *sockets) unwrap(ctx context.Context, nc net.Conn) (net.Conn, error) {
 	if s.n.opts.TLS == nil {
 		return nc, nil
@@ -83,8 +83,8 @@ func (c *begun) Read(b []byte) (int, error) {
 	return copy(b, c.first[:]), nil
 }
 
-// names returns the DNS names of a peer's verified certificate.
-func names(nc net.Conn) []string {
+// leafOf returns a peer's verified certificate, or nil on a plaintext connection.
+func leafOf(nc net.Conn) *x509.Certificate {
 	tc, ok := nc.(*tls.Conn)
 	if !ok {
 		return nil
@@ -93,7 +93,36 @@ func names(nc net.Conn) []string {
 	if len(certs) == 0 {
 		return nil
 	}
-	return certs[0].DNSNames
+	return certs[0]
+}
+
+// errUnannounced is temporary, and so it closes a connection without the long pause of a refusal.
+var errUnannounced = errors.New("gossip has not announced its address yet")
+
+// CheckName returns an error unless a certificate may be used by the node with this name and
+// advertised address. One without DNS names is valid for every node. Any other must contain the
+// node's name or the host of its address, so that other servers of the same CA cannot act as nodes.
+func CheckName(leaf *x509.Certificate, name, addr string) error {
+	if len(leaf.DNSNames) == 0 || slices.Contains(leaf.DNSNames, name) {
+		return nil
+	}
+	host, _, err := net.SplitHostPort(addr)
+	switch {
+	case err != nil:
+		return fmt.Errorf("the certificate is for %v, not for %s: %w", leaf.DNSNames, name, errUnannounced)
+	case leaf.VerifyHostname(host) != nil:
+		return fmt.Errorf("the certificate is for %v, not for %s at %s: add that host to it, or set --advertise-raft-addr to one of its names", leaf.DNSNames, name, host)
+	}
+	return nil
+}
+
+// checkCaller is CheckName for a peer that has dialed this node. leaf is nil without TLS.
+func (n *Network) checkCaller(leaf *x509.Certificate, name string) error {
+	if leaf == nil || len(leaf.DNSNames) == 0 {
+		return nil
+	}
+	addr, _ := n.opts.Resolve(name) // empty if unknown; the peer dials again
+	return CheckName(leaf, name, addr)
 }
 
 // serverConfig returns the configuration for a peer that dials.
@@ -107,24 +136,23 @@ func serverConfig(c *tls.Config) *tls.Config {
 	return c
 }
 
-// clientConfig returns the configuration to dial a peer with. Go verifies
-// host names; here the name is the node's, and a certificate without names is
-// good for any node of its authority.
-func clientConfig(c *tls.Config, peer string) *tls.Config {
+// clientConfig returns the configuration for dialing a peer. [CheckName] replaces Go's check of the
+// host name.
+func clientConfig(c *tls.Config, peer, addr string) *tls.Config {
 	c = c.Clone()
 	c.InsecureSkipVerify = true // VerifyConnection does it
 	c.VerifyConnection = func(cs tls.ConnectionState) error {
 		leaf, err := verify(cs, c.RootCAs)
-		if err == nil && len(leaf.DNSNames) > 0 && !slices.Contains(leaf.DNSNames, peer) {
-			err = fmt.Errorf("the certificate is for %v, not for %s", leaf.DNSNames, peer)
+		if err != nil {
+			return err
 		}
-		return err
+		return CheckName(leaf, peer, addr)
 	}
 	return c
 }
 
-// verify returns the peer's certificate, if it is one of a node. Those that an authority gives
-// to clients are not good for servers, which each node is as well.
+// verify returns the peer's certificate if it is a node's. It must be valid for servers, which
+// excludes the client certificates of the same CA.
 func verify(cs tls.ConnectionState, roots *x509.CertPool) (*x509.Certificate, error) {
 	opts := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
 	for _, cert := range cs.PeerCertificates[1:] {

@@ -160,7 +160,11 @@ func (s *sockets) receive(c *socket) error {
 		return errors.New("cut by an injected fault")
 	}
 	c.lane = h.lane
-	a := s.n.admit(h, names(nc))
+	misnamed := s.n.checkCaller(leafOf(nc), h.name)
+	if errors.Is(misnamed, errUnannounced) {
+		return misnamed
+	}
+	a := s.n.admit(h, misnamed)
 	if _, err := nc.Write(a.encode()); err != nil {
 		return err
 	}

@@ -172,3 +172,31 @@ func TestCertificatesAreExchanged(t *testing.T) {
 		return err == nil
 	}, 4*time.Minute, 5*time.Millisecond)
 }
+
+// Goal: a certificate with DNS names is valid for the node at one of those hosts, in both directions,
+// and for no other.
+func TestCertificatesWithHostNames(t *testing.T) {
+	t.Parallel()
+	w, ca := newTown(), newAuthority(t)
+	byName := func(names ...string) func(*Options) {
+		return func(o *Options) {
+			with(ca.config(names...))(o)
+			o.Resolve = func(name string) (string, bool) {
+				addr, ok := w.resolve(name)
+				return strings.Replace(addr, "127.0.0.1", "localhost", 1), ok
+			}
+		}
+	}
+	a, b := w.node(t, "n1", byName("one.example", "localhost")), w.node(t, "n2", byName("localhost"))
+	_, err := a.net.Call(t.Context(), "n2", "x", nil)
+	require.NoError(t, err)
+	_, err = b.net.Call(t.Context(), "n1", "x", nil)
+	require.NoError(t, err)
+
+	web := w.node(t, "n3", byName("www.example"))
+	_, err = a.net.Call(t.Context(), "n3", "x", nil)
+	require.ErrorContains(t, err, "not for n3 at localhost")
+	_, err = web.net.Call(t.Context(), "n1", "x", nil)
+	require.ErrorContains(t, err, "not for n3 at localhost")
+	require.ErrorContains(t, CheckName(&x509.Certificate{DNSNames: []string{"localhost"}}, "n4", ""), "not announced")
+}

@@ -1,4 +1,4 @@
-// Package certs holds what the listeners for clients show of themselves and whom they
-// trust: PEM files that are read again when they change. A file that cannot be used leaves
-// what was in force before.
+// Package certs loads and reloads the files of a node's TLS servers: certificates, keys, CAs and
+// certificate revocation lists (CRLs). It also maps client certificates to principals. A file that
+// cannot be used leaves its previous contents in force.
 package certs

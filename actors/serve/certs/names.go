@@ -6,44 +6,66 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
-// Rules make a principal's name of the subject of a client's certificate, as Kafka's
-// ssl.principal.mapping.rules do. Without any, the subject is the name.
+// Rules map the subject of a client certificate to a principal's name, like Kafka's
+// ssl.principal.mapping.rules. Without rules the subject is the name.
 type Rules []rule
 
 type rule struct {
-	subject *regexp.Regexp // nil: any, which stays as it is
-	name    string
+	subject *regexp.Regexp // nil: DEFAULT, which keeps any subject unchanged
+	name    string         // a template for Regexp.Expand
 	letters func(string) string
 }
 
-// ruleText is one rule and what separates it from the next.
+// ruleText matches one rule and its separator.
 var ruleText = regexp.MustCompile(`^\s*(?:(DEFAULT)|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?))\s*(?:,|$)`)
 
-// group is a reference to a part of the subject, such as $1.
-var group = regexp.MustCompile(`\$(\d)`)
+// replacementPart matches what is special in a Java replacement: an escaped character, a named or
+// numbered group, or a lone dollar sign.
+var replacementPart = regexp.MustCompile(`\\.|\$\{\w+\}|\$\d*`)
 
-// ParseRules reads rules that are separated by commas: DEFAULT or RULE:REGEX/NAME/, with L or
-// U behind it for lower or upper case.
+// template translates a Java replacement into a template for [regexp.Regexp.Expand]. A backslash
+// makes the next character literal. A group number takes as many digits as name an existing group;
+// if none do, it is literal text, as in Kafka.
+func template(replacement string, groups int) string {
+	return replacementPart.ReplaceAllStringFunc(replacement, func(part string) string {
+		switch {
+		case part[0] == '\\':
+			return strings.ReplaceAll(part[1:], "$", "$$")
+		case strings.HasPrefix(part, "${"):
+			return part
+		}
+		for end := len(part); end > 1; end-- {
+			if n, err := strconv.Atoi(part[1:end]); err == nil && n <= groups {
+				return "${" + strconv.Itoa(n) + "}" + part[end:]
+			}
+		}
+		return "$" + part
+	})
+}
+
+// ParseRules parses comma-separated rules: DEFAULT or RULE:REGEX/NAME/, optionally followed by L or
+// U for lower or upper case.
 func ParseRules(s string) (Rules, error) {
 	var rules Rules
 	for rest := s; strings.TrimSpace(rest) != ""; {
 		m := ruleText.FindStringSubmatch(rest)
 		if m == nil {
-			return nil, fmt.Errorf("principal mapping rule %q is neither DEFAULT nor RULE:REGEX/NAME/ with L or U behind it", strings.TrimSpace(rest))
+			return nil, fmt.Errorf("principal mapping rule %q is neither DEFAULT nor RULE:REGEX/NAME/ with an optional L or U", strings.TrimSpace(rest))
 		}
 		rest = rest[len(m[0]):]
 		if m[1] != "" {
 			rules = append(rules, rule{})
 			continue
 		}
-		subject, err := regexp.Compile("^(?:" + strings.ReplaceAll(m[2], `\/`, `/`) + ")$")
+		subject, err := regexp.Compile("^(?:" + m[2] + ")$")
 		if err != nil {
 			return nil, fmt.Errorf("principal mapping rule %q: %w", m[2], err)
 		}
-		r := rule{subject: subject, name: group.ReplaceAllString(strings.ReplaceAll(m[3], `\/`, `/`), `$${$1}`)}
+		r := rule{subject: subject, name: template(m[3], subject.NumSubexp())}
 		switch m[4] {
 		case "L":
 			r.letters = strings.ToLower
@@ -55,7 +77,7 @@ func ParseRules(s string) (Rules, error) {
 	return rules, nil
 }
 
-// Name returns the name for a subject. The first rule that matches all of it counts.
+// Name returns the name for a subject. The first rule that matches the whole subject applies.
 func (rs Rules) Name(subject string) (string, error) {
 	for _, r := range rs {
 		if r.subject == nil {
@@ -74,7 +96,7 @@ func (rs Rules) Name(subject string) (string, error) {
 	if len(rs) == 0 {
 		return subject, nil
 	}
-	return "", fmt.Errorf("no rule makes a principal of %q", subject)
+	return "", fmt.Errorf("no principal mapping rule matches the subject %q", subject)
 }
 
 // keywords are the attributes that RFC 2253 has names for.
@@ -83,8 +105,8 @@ var keywords = map[string]string{
 	"0.9.2342.19200300.100.1.25": "DC", "0.9.2342.19200300.100.1.1": "UID",
 }
 
-// Subject returns a certificate's RawSubject as text of RFC 2253, in the very form that
-// Kafka has from Java, since ACLs name it.
+// Subject returns a certificate's RawSubject as RFC 2253 text, exactly as Java formats it,
+// because ACLs taken over from Kafka contain that form.
 func Subject(raw []byte) (string, error) {
 	var names []asn1.RawValue
 	if rest, err := asn1.Unmarshal(raw, &names); err != nil || len(rest) > 0 {
@@ -121,7 +143,7 @@ func attribute(id string, value asn1.RawValue) string {
 	return name + "=" + escape(s)
 }
 
-// escape protects what has a meaning in a distinguished name.
+// escape escapes the special characters of a distinguished name.
 func escape(s string) string {
 	var b strings.Builder
 	inner := strings.Trim(s, " ")

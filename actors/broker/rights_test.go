@@ -203,7 +203,7 @@ func TestEachAPINeedsItsRights(t *testing.T) {
 		}
 	}
 	for _, api := range handlers.Table() {
-		require.NotNil(t, api.Needs, "%v: say which rights it needs, or an empty list", api.Key)
+		require.NotEqual(t, api.Public, len(api.Needs) > 0, "%v: list its permissions or mark it public", api.Key)
 		require.True(t, covered[api.Key], "%v has no request here", api.Key)
 	}
 }

@@ -6,9 +6,9 @@ import (
 
 // ErrorResponse answers a whole group request with one Kafka error code, in
 // the place where that API and version carries it: at the top, per group, or
-// per partition. For a request of another kind it returns the empty response
-// of its kind. Code 0 is allowed where the answer has nothing but codes. A code
-// that the API's clients do not expect becomes one that has them do the same.
+// per partition. For a request of another kind it returns nil, since an empty
+// response reports success. Code 0 is allowed where the response has only
+// codes. A code that the API's clients do not expect becomes an equivalent one.
 func ErrorResponse(req kmsg.Request, code int16) kmsg.Response {
 	code = expected(req, code)
 	switch r := req.(type) {
@@ -63,7 +63,7 @@ func ErrorResponse(req kmsg.Request, code int16) kmsg.Response {
 		}
 		return resp
 	default:
-		return req.ResponseKind()
+		return nil
 	}
 }
 

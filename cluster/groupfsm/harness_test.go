@@ -128,6 +128,12 @@ func sortedTokens(m map[uint64]kmsg.Request) []uint64 {
 func (w *world) answer(token uint64, resp kmsg.Response) {
 	req, ok := w.waiting[token]
 	require.True(w.t, ok, "token %d answered twice or never asked", token)
+	if resp == nil {
+		require.Nil(w.t, ErrorResponse(req, 0), "only a foreign request has no response")
+		delete(w.waiting, token)
+		w.answers[token] = nil
+		return
+	}
 	require.Equal(w.t, req.Key(), resp.Key())
 	require.Equal(w.t, req.GetVersion(), resp.GetVersion())
 	// The answer must survive its own encoding.

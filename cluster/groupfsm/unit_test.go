@@ -93,7 +93,7 @@ func TestErrorResponseCarriesTheCode(t *testing.T) {
 		}
 	}
 	api := kmsg.NewPtrApiVersionsRequest()
-	require.Equal(t, api.Key(), ErrorResponse(api, code).Key())
+	require.Nil(t, ErrorResponse(api, code), "an empty response would report success")
 }
 
 // flatten turns a response into a value that prints without pointers.

@@ -39,9 +39,9 @@ func expected(req kmsg.Request, code int16) int16 {
 }
 
 // ErrorResponse answers a whole request with one Kafka error code, in the place where that
-// API and version carries it. For a request of another kind it returns the empty response of
-// its kind. Code 0 is allowed where the answer has nothing but codes. A code that is newer than
-// the version becomes the older one.
+// API and version carries it. For a request of another kind it returns nil, since an empty
+// response reports success. Code 0 is allowed where the response has only codes. A code that is
+// newer than the version becomes the older one.
 func ErrorResponse(req kmsg.Request, code int16) kmsg.Response {
 	code = expected(req, code)
 	switch r := req.(type) {
@@ -70,7 +70,7 @@ func ErrorResponse(req kmsg.Request, code int16) kmsg.Response {
 		resp.ErrorCode = code
 		return resp
 	default:
-		return req.ResponseKind()
+		return nil
 	}
 }
 

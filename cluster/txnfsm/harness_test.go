@@ -90,6 +90,12 @@ func sortedKeys[K ~string | ~uint64, V any](m map[K]V) []K {
 func (w *world) answer(token uint64, resp kmsg.Response) {
 	req, ok := w.waiting[token]
 	require.True(w.t, ok, "token %d answered twice or never asked", token)
+	if resp == nil {
+		require.Nil(w.t, ErrorResponse(req, 0), "only a foreign request has no response")
+		delete(w.waiting, token)
+		w.answers[token] = nil
+		return
+	}
 	require.Equal(w.t, req.Key(), resp.Key())
 	require.Equal(w.t, req.GetVersion(), resp.GetVersion())
 	again := req.ResponseKind() // the answer must survive its own encoding

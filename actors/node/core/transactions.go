@@ -132,6 +132,9 @@ func (x *Transactions) answer(ctx context.Context, req kmsg.Request) (kmsg.Respo
 	if err := x.n.Work.Await(ctx, done); err != nil {
 		return nil, err
 	}
+	if got == nil {
+		return nil, fmt.Errorf("transaction coordinators do not serve %v", protocol.APIKey(req.Key()))
+	}
 	return got, nil
 }
 

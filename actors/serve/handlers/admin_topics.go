@@ -1,8 +1,6 @@
 package handlers
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -97,106 +95,6 @@ func createdConfigs(t *metafsm.Topic) []kmsg.CreateTopicsResponseTopicConfig {
 		out = append(out, c)
 	}
 	return out
-}
-
-// deleteTopics serves DeleteTopics 1-6.
-//
-// Behavior: a topic that is named twice is not deleted, also if once by name and once by id.
-//
-// Version notes: v5 adds error messages, v6 deletes by id as well.
-func (h *Handler) deleteTopics(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
-	q := req.(*kmsg.DeleteTopicsRequest)
-	resp := q.ResponseKind().(*kmsg.DeleteTopicsResponse)
-	ctx, cancel := within(r, q.TimeoutMillis)
-	defer cancel()
-	topics := q.Topics
-	for i := range q.TopicNames {
-		topics = append(topics, kmsg.DeleteTopicsRequestTopic{Topic: &q.TopicNames[i]})
-	}
-	image := h.opts.Metadata.Image()
-	a := h.rightsOf(r)
-	topics, hidden := splitIf(topics, func(t *kmsg.DeleteTopicsRequestTopic) bool { return a.mayDelete(image, t) })
-	for _, t := range hidden {
-		resp.Topics = append(resp.Topics, h.undeletable(&a, image, &t))
-	}
-	key := func(t *kmsg.DeleteTopicsRequestTopic) topicKey { return whichTopic(image, t) }
-	named := timesNamed(topics, key)
-	for _, t := range once(topics, key) {
-		out := kmsg.NewDeleteTopicsResponseTopic()
-		out.Topic, out.TopicID = t.Topic, t.TopicID
-		res := refusal(kerr.InvalidRequest, "Duplicate topic name or id.")
-		if named[key(&t)] == 1 {
-			res = h.deleteTopic(ctx, &t)
-		}
-		if out.ErrorCode = h.count(res.err); res.err != nil {
-			out.ErrorMessage = new(res.message)
-		}
-		if res.topic != nil {
-			out.Topic, out.TopicID = new(res.topic.Name), res.topic.ID
-		}
-		resp.Topics = append(resp.Topics, out)
-	}
-	return resp, nil
-}
-
-// mayDelete tells if the client may try to delete a topic. Of one that does not exist it is told
-// so if it might know it.
-func (a *rights) mayDelete(image *metafsm.Image, t *kmsg.DeleteTopicsRequestTopic) bool {
-	switch {
-	case a.sees(toDelete, theCluster, authz.ClusterName):
-		return true
-	case t.Topic == nil:
-		have := image.TopicByID(t.TopicID)
-		return have == nil || a.may(toDelete, aTopic, have.Name)
-	}
-	return a.may(toDescribe, aTopic, *t.Topic) && (image.Topic(*t.Topic) == nil || a.may(toDelete, aTopic, *t.Topic))
-}
-
-// undeletable refuses to delete a topic, and tells the name of its id only to who may know it.
-func (h *Handler) undeletable(a *rights, image *metafsm.Image, t *kmsg.DeleteTopicsRequestTopic) kmsg.DeleteTopicsResponseTopic {
-	out := kmsg.NewDeleteTopicsResponseTopic()
-	out.Topic, out.TopicID = t.Topic, t.TopicID
-	if name := nameOf(image, "", t.TopicID); t.Topic == nil && a.sees(toDescribe, aTopic, name) {
-		out.Topic = &name
-	}
-	out.ErrorCode, out.ErrorMessage = h.count(kerr.TopicAuthorizationFailed), new(topicRefusal)
-	return out
-}
-
-// whichTopic returns the key of the topic that is meant: its id if it exists.
-func whichTopic(image *metafsm.Image, t *kmsg.DeleteTopicsRequestTopic) topicKey {
-	if t.Topic == nil {
-		return topicKey{id: t.TopicID}
-	}
-	if have := image.Topic(*t.Topic); have != nil {
-		return topicKey{id: have.ID}
-	}
-	return topicKey{name: *t.Topic}
-}
-
-func (h *Handler) deleteTopic(ctx context.Context, t *kmsg.DeleteTopicsRequestTopic) topicResult {
-	cmd := &metafsm.DeleteTopic{ID: t.TopicID}
-	switch {
-	case t.Topic != nil && t.TopicID != (metafsm.TopicID{}):
-		return refusal(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
-	case t.Topic != nil:
-		cmd.Name = *t.Topic
-	case t.TopicID == (metafsm.TopicID{}):
-		return refusal(kerr.InvalidRequest, "Neither topic name nor id were specified.")
-	}
-	image := h.opts.Metadata.Image()
-	have := image.TopicByID(t.TopicID)
-	if isInternal(cmd.Name) || have != nil && isInternal(have.Name) {
-		res := refusal(kerr.InvalidTopicException, "Internal topics cannot be deleted.")
-		res.topic = have
-		return res
-	}
-	cmd.Terms = metafsm.TermsOf(image, h.opts.Leaders.Terms())
-	out, err := h.opts.Metadata.Propose(ctx, cmd)
-	if err != nil {
-		return topicResult{err: codeOf(err), message: err.Error(), topic: have}
-	}
-	return fromResult(&out)
 }
 
 // createPartitions serves CreatePartitions 0-3.

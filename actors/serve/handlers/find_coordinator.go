@@ -50,7 +50,8 @@ func (h *Handler) findCoordinator(r *conn.Request, req kmsg.Request) {
 	h.settled(r, unsettled, func() { h.respond(r, h.coordinators(r, q, keys, hidden)) })
 }
 
-// mayFind tells if the client may know a coordinator.
+// mayFind reports whether the client may look up a coordinator. Other types than groups and
+// transactions require CLUSTER_ACTION, like Kafka's share coordinator.
 func (a *rights) mayFind(kind int8, key string) bool {
 	switch kind {
 	case groupCoordinator:
@@ -58,13 +59,16 @@ func (a *rights) mayFind(kind int8, key string) bool {
 	case transactionCoordinator:
 		return a.may(toDescribe, aTransaction, key)
 	}
-	return true // there is none
+	return a.mayToCluster(toActForCluster)
 }
 
 // hiddenCoordinator refuses to name a coordinator.
 func (h *Handler) hiddenCoordinator(kind int8, key string) kmsg.FindCoordinatorResponseCoordinator {
-	e := kerr.GroupAuthorizationFailed
-	if kind == transactionCoordinator {
+	e := kerr.ClusterAuthorizationFailed
+	switch kind {
+	case groupCoordinator:
+		e = kerr.GroupAuthorizationFailed
+	case transactionCoordinator:
 		e = kerr.TransactionalIDAuthorizationFailed
 	}
 	c := kmsg.NewFindCoordinatorResponseCoordinator()

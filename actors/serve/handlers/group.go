@@ -32,11 +32,10 @@ func (h *Handler) group(r *conn.Request, req kmsg.Request) {
 	}
 	a := h.rightsOf(r)
 	rest := h.restrictGroup(&a, req)
-	if rest.answer != nil {
-		h.answerCoordinated(r, rest.answer)
+	if h.finished(r, rest) {
 		return
 	}
-	h.opts.Coordinators.Handle(req, clientOf(r), rest.then(h.byCoordinator(r, req)))
+	h.opts.Coordinators.Handle(req, clientOf(r), h.byCoordinator(r, req, rest))
 }
 
 // countCode notes the error of an answer that a coordinator made.

@@ -6,36 +6,41 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/serve/conn"
 	"chronik/cluster/authz"
 	"chronik/cluster/groupfsm"
-	"chronik/cluster/metafsm"
 )
 
-// Coordinators know no rights. What a client may not do is taken out of its request before a
-// coordinator sees it, and put into the answer after.
+// Coordinators do not authorize. Denied items are removed from a request before a coordinator
+// sees it, and their errors are added to the response.
 
-// restricted is what rights leave of a request to a coordinator.
+// restricted is the outcome of authorizing a request to a coordinator.
 type restricted struct {
-	// answer is all of the answer if nothing is left to ask for.
+	// undeclared is set for a request type that has no declared permission.
+	undeclared bool
+	// answer is the whole response if nothing is left for the coordinator.
 	answer kmsg.Response
-	// complete adds to the coordinator's answer, nil if there is nothing to add.
+	// complete adds the denied items to a response and removes what the client may not see; nil
+	// if there is nothing to do. It may run concurrently for the response and for a timeout.
 	complete func(kmsg.Response)
 }
 
-// then returns how a coordinator's answer is completed before it is given.
-func (r *restricted) then(answer func(kmsg.Response)) func(kmsg.Response) {
-	if r.complete == nil {
-		return answer
+// finished ends a request that does not go to a coordinator, and reports whether it did.
+func (h *Handler) finished(r *conn.Request, rest restricted) bool {
+	switch {
+	case rest.undeclared:
+		r.Abort(undeclaredError(r.Header.Key))
+	case rest.answer != nil:
+		h.answerCoordinated(r, restricted{}, rest.answer)
+	default:
+		return false
 	}
-	return func(resp kmsg.Response) {
-		r.complete(resp)
-		answer(resp)
-	}
+	return true
 }
 
 func itsName(s *string) string { return *s }
 
-// restrictGroup takes out of a group request what the client may not do.
+// restrictGroup removes the denied items from a group request.
 func (h *Handler) restrictGroup(a *rights, req kmsg.Request) (out restricted) {
 	if a.authorizer == nil {
 		return out
@@ -82,11 +87,14 @@ func (h *Handler) restrictGroup(a *rights, req kmsg.Request) (out restricted) {
 				r.Groups = slices.DeleteFunc(r.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return !a.sees(toDescribe, aGroup, g.Group) })
 			}
 		}
+	default:
+		out.undeclared = true
 	}
 	return out
 }
 
-// addTo returns what is refused as the whole answer, or what adds it to another one.
+// addTo returns the denied items as the whole response, or the function that adds them to the
+// coordinator's.
 func addTo[T kmsg.Response](refused T, whole bool, add func(T)) restricted {
 	if whole {
 		return restricted{answer: refused}
@@ -94,32 +102,28 @@ func addTo[T kmsg.Response](refused T, whole bool, add func(T)) restricted {
 	return restricted{complete: func(resp kmsg.Response) { add(resp.(T)) }}
 }
 
-// nameOf returns the name of a topic that a request names by either; empty if it names an id
-// that does not exist.
-func nameOf(image *metafsm.Image, name string, id metafsm.TopicID) string {
-	if id != (metafsm.TopicID{}) && name == "" {
-		if t := image.TopicByID(id); t != nil {
-			return t.Name
-		}
-	}
-	return name
-}
-
-// splitTopics is split for topics that may be named by id. Ids that do not exist are for the
-// coordinator to refuse: they are no secret.
-func splitTopics[T any](a *rights, op kmsg.ACLOperation, all []T, name func(*T) string) (allowed, refused []T) {
-	return splitIf(all, func(t *T) bool { return name(t) == "" || a.may(op, aTopic, name(t)) })
-}
+// Versions from which requests name topics by id.
+const (
+	commitByIDFrom    = 10
+	txnCommitByIDFrom = 6
+	offsetsByIDFrom   = 10
+)
 
 func (h *Handler) restrictCommit(a *rights, q *kmsg.OffsetCommitRequest) restricted {
-	image := h.opts.Metadata.Image()
-	rest := *q
-	q.Topics, rest.Topics = splitTopics(a, toRead, q.Topics, func(t *kmsg.OffsetCommitRequestTopic) string { return nameOf(image, t.Topic, t.TopicID) })
-	if len(rest.Topics) == 0 {
+	topics := h.newTopicChecker(a, toRead, q.Version >= commitByIDFrom)
+	denied := q.ResponseKind().(*kmsg.OffsetCommitResponse)
+	q.Topics, _ = splitIf(q.Topics, func(t *kmsg.OffsetCommitRequestTopic) bool {
+		e := topics.check(t.Topic, t.TopicID)
+		if e != nil {
+			one := &kmsg.OffsetCommitRequest{Version: q.Version, Topics: []kmsg.OffsetCommitRequestTopic{*t}}
+			denied.Topics = append(denied.Topics, groupfsm.ErrorResponse(one, e.Code).(*kmsg.OffsetCommitResponse).Topics...)
+		}
+		return e == nil
+	})
+	if len(denied.Topics) == 0 {
 		return restricted{}
 	}
-	refused := groupfsm.ErrorResponse(&rest, kerr.TopicAuthorizationFailed.Code).(*kmsg.OffsetCommitResponse)
-	return addTo(refused, len(q.Topics) == 0, func(r *kmsg.OffsetCommitResponse) { r.Topics = append(r.Topics, refused.Topics...) })
+	return addTo(denied, len(q.Topics) == 0, func(r *kmsg.OffsetCommitResponse) { r.Topics = append(r.Topics, denied.Topics...) })
 }
 
 func restrictDelete(a *rights, q *kmsg.OffsetDeleteRequest) restricted {

@@ -71,12 +71,13 @@ func (c *produceCall) Late(r *conn.Request) {
 
 // coordinated is a request that a coordinator on this node answers.
 type coordinated struct {
-	h   *Handler
-	req kmsg.Request
+	h    *Handler
+	req  kmsg.Request
+	rest restricted
 }
 
-// byCoordinator returns how a coordinator answers a request.
-func (h *Handler) byCoordinator(r *conn.Request, req kmsg.Request) func(kmsg.Response) {
+// byCoordinator starts the timeout of a request and returns the coordinator's reply function.
+func (h *Handler) byCoordinator(r *conn.Request, req kmsg.Request, rest restricted) func(kmsg.Response) {
 	limit := requestTimeout // the coordinator itself gives up before
 	switch q := req.(type) {
 	case *kmsg.JoinGroupRequest:
@@ -84,11 +85,21 @@ func (h *Handler) byCoordinator(r *conn.Request, req kmsg.Request) func(kmsg.Res
 	case *kmsg.SyncGroupRequest:
 		limit = syncLimit
 	}
-	r.AnswerWithin(limit, &coordinated{h, req})
-	return func(resp kmsg.Response) { h.answerCoordinated(r, resp) }
+	r.AnswerWithin(limit, &coordinated{h, req, rest})
+	return func(resp kmsg.Response) { h.answerCoordinated(r, rest, resp) }
 }
 
-func (h *Handler) answerCoordinated(r *conn.Request, resp kmsg.Response) {
+// answerCoordinated sends a response to an authorized request, with its denied items. resp is
+// nil for a request type that the coordinator does not know: the connection is then closed,
+// because an empty response would report success.
+func (h *Handler) answerCoordinated(r *conn.Request, rest restricted, resp kmsg.Response) {
+	if resp == nil {
+		r.Abort(&conn.ProtocolError{Err: fmt.Errorf("no coordinator serves %v", r.Header.Key)})
+		return
+	}
+	if rest.complete != nil {
+		rest.complete(resp)
+	}
 	anyErrorCode(resp, h.countCode)
 	h.respond(r, resp)
 }
@@ -96,14 +107,12 @@ func (h *Handler) answerCoordinated(r *conn.Request, resp kmsg.Response) {
 // Hold implements conn.Holder.
 func (c *coordinated) Hold() bool { return true }
 
-// Late implements conn.Holder. As in Kafka, who waits too long for a coordinator looks for it again.
+// Late implements conn.Holder. As in Kafka, the error makes the client find the coordinator again.
 func (c *coordinated) Late(r *conn.Request) {
 	code := kerr.CoordinatorNotAvailable.Code
-	switch c.req.(type) {
-	case *kmsg.InitProducerIDRequest, *kmsg.AddPartitionsToTxnRequest, *kmsg.AddOffsetsToTxnRequest, *kmsg.EndTxnRequest,
-		*kmsg.DescribeTransactionsRequest, *kmsg.ListTransactionsRequest:
-		c.h.answerCoordinated(r, txnfsm.ErrorResponse(c.req, code))
-	default:
-		c.h.answerCoordinated(r, groupfsm.ErrorResponse(c.req, code))
+	resp := groupfsm.ErrorResponse(c.req, code)
+	if resp == nil {
+		resp = txnfsm.ErrorResponse(c.req, code)
 	}
+	c.h.answerCoordinated(r, c.rest, resp)
 }

@@ -29,9 +29,9 @@ func (h *Handler) metadata(r *conn.Request, req kmsg.Request) {
 		q.Topics = nil
 	}
 	a := h.rightsOf(r)
-	hidden := h.hideTopics(&a, q)
-	if mayCreate(q) {
-		h.autoCreate(r, h.wantedTopics(q))
+	hidden, missing := h.restrictMetadata(&a, q)
+	if len(missing) > 0 {
+		h.autoCreate(r, missing)
 	}
 	unsettled := func() bool { return h.unsettled(h.topicsOf(&a, q)) }
 	h.settled(r, unsettled, func() {
@@ -47,30 +47,34 @@ func (h *Handler) metadata(r *conn.Request, req kmsg.Request) {
 
 func mayCreate(q *kmsg.MetadataRequest) bool { return q.Version < 4 || q.AllowAutoTopicCreation }
 
-// hideTopics takes out of a request the topics that the client may not know, and those that it
-// would make and may not. It returns what is said of them: the same whether they exist or not.
-// Ids are no secret.
-func (h *Handler) hideTopics(a *rights, q *kmsg.MetadataRequest) (hidden []kmsg.MetadataResponseTopic) {
-	if a.authorizer == nil || q.Topics == nil {
-		return nil
-	}
+// restrictMetadata resolves the topics of a request on one image and removes those that the
+// client may not describe, or would auto-create without permission. It returns their responses,
+// which do not reveal whether a name exists, and the only names that may be auto-created.
+//
+// An unknown id cannot be authorized, so it is removed too: a later image might have it.
+func (h *Handler) restrictMetadata(a *rights, q *kmsg.MetadataRequest) (hidden []kmsg.MetadataResponseTopic, missing []string) {
 	image := h.opts.Metadata.Image()
-	var refused, unmade []kmsg.MetadataRequestTopic
-	q.Topics, refused = splitTopics(a, toDescribe, q.Topics, func(t *kmsg.MetadataRequestTopic) string {
-		if t.Topic == nil || t.TopicID != (metafsm.TopicID{}) {
-			return nameOf(image, "", t.TopicID)
+	creates := h.opts.Config.AutoCreateTopics && mayCreate(q)
+	q.Topics, _ = splitIf(q.Topics, func(t *kmsg.MetadataRequestTopic) bool {
+		var name string
+		if t.Topic != nil {
+			name = *t.Topic
 		}
-		return *t.Topic
+		byID := t.TopicID != (metafsm.TopicID{})
+		e := a.checkTopic(image, toDescribe, byID, name, t.TopicID)
+		if e == nil && creates && !byID && t.Topic != nil && image.Topic(name) == nil {
+			if a.sees(toCreate, theCluster, authz.ClusterName) || a.may(toCreate, aTopic, name) {
+				missing = append(missing, name)
+			} else {
+				e = kerr.TopicAuthorizationFailed
+			}
+		}
+		if e != nil {
+			hidden = append(hidden, errorTopic(t, h.count(e)))
+		}
+		return e == nil
 	})
-	if h.opts.Config.AutoCreateTopics && mayCreate(q) && !a.sees(toCreate, theCluster, authz.ClusterName) {
-		q.Topics, unmade = splitIf(q.Topics, func(t *kmsg.MetadataRequestTopic) bool {
-			return t.Topic == nil || t.TopicID != (metafsm.TopicID{}) || image.Topic(*t.Topic) != nil || a.may(toCreate, aTopic, *t.Topic)
-		})
-	}
-	for _, t := range append(refused, unmade...) {
-		hidden = append(hidden, errorTopic(&t, h.count(kerr.TopicAuthorizationFailed)))
-	}
-	return hidden
+	return hidden, missing
 }
 
 // isWide tells if a request asks for many partitions.
@@ -113,7 +117,7 @@ func (h *Handler) topicsOf(a *rights, q *kmsg.MetadataRequest) func(yield func(*
 	return func(yield func(*metafsm.Topic) bool) {
 		for i := range q.Topics {
 			t := image.TopicByID(q.Topics[i].TopicID)
-			if q.Topics[i].Topic != nil {
+			if q.Topics[i].Topic != nil && q.Topics[i].TopicID == (metafsm.TopicID{}) {
 				t = image.Topic(*q.Topics[i].Topic)
 			}
 			if t != nil && !yield(t) {
@@ -147,29 +151,13 @@ func (h *Handler) metadataResponse(r *conn.Request, a *rights, q *kmsg.MetadataR
 	return resp
 }
 
-// wantedTopics returns the names asked for, nil if the request asks for all
-// or only by id.
-func (h *Handler) wantedTopics(q *kmsg.MetadataRequest) []string {
-	var names []string
-	for i := range q.Topics {
-		if t := q.Topics[i].Topic; t != nil && q.Topics[i].TopicID == (metafsm.TopicID{}) {
-			names = append(names, *t)
-		}
-	}
-	return names
-}
-
 // autoCreateTimeout bounds how long a metadata request waits for topics that it makes:
 // what comes behind it on the connection waits as well.
 const autoCreateTimeout = 5 * time.Second
 
-// autoCreate creates the topics that do not exist, if the broker is allowed
-// to, and waits until they can be used. What fails is found missing after, and
-// clients ask again.
+// autoCreate creates topics that the client is authorized to create, and waits until they can be
+// used. A topic whose creation fails is reported as unknown, and the client retries.
 func (h *Handler) autoCreate(r *conn.Request, names []string) {
-	if !h.opts.Config.AutoCreateTopics {
-		return
-	}
 	ctx, cancel := within(r, int32(autoCreateTimeout.Milliseconds()))
 	defer cancel()
 	image := h.opts.Metadata.Image()

@@ -1,60 +1,66 @@
 package handlers
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/cluster/groupfsm"
+	"chronik/cluster/metafsm"
 )
 
-// groupsFrom is the version of OffsetFetch that asks for several groups.
+// groupsFrom is the first version of OffsetFetch that has several groups.
 const groupsFrom = 8
 
-// restrictFetch takes out of an OffsetFetch the groups and topics that the client may not see.
-// Who asks for all topics is told those that it may see.
+// restrictFetch removes from an OffsetFetch the groups and topics that the client may not
+// describe. Every topic of the response is checked as well: a request may name a group several
+// times, with and without a list of topics.
 func (h *Handler) restrictFetch(a *rights, q *kmsg.OffsetFetchRequest) restricted {
 	if q.Version < groupsFrom {
 		return restrictOldFetch(a, q)
 	}
-	image := h.opts.Metadata.Image()
 	rest := *q
 	q.Groups, rest.Groups = split(a, toDescribe, aGroup, q.Groups, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
 	refused := groupfsm.ErrorResponse(&rest, kerr.GroupAuthorizationFailed.Code).(*kmsg.OffsetFetchResponse)
-	hidden := make(map[string][]kmsg.OffsetFetchResponseGroupTopic)
-	all := make(map[string]bool)
+	topics := h.newTopicChecker(a, toDescribe, q.Version >= offsetsByIDFrom)
+	denied := make(map[string][]kmsg.OffsetFetchResponseGroupTopic)
+	allowedIDs := make(map[metafsm.TopicID]bool) // a topic that is deleted meanwhile has no name in the response
 	for i := range q.Groups {
 		g := &q.Groups[i]
-		all[g.Group] = g.Topics == nil
-		var topics []kmsg.OffsetFetchRequestGroupTopic
-		g.Topics, topics = splitTopics(a, toDescribe, g.Topics, func(t *kmsg.OffsetFetchRequestGroupTopic) string { return nameOf(image, t.Topic, t.TopicID) })
-		for j := range topics {
-			hidden[g.Group] = append(hidden[g.Group], hiddenOffsets(&topics[j]))
-		}
+		g.Topics, _ = splitIf(g.Topics, func(t *kmsg.OffsetFetchRequestGroupTopic) bool {
+			e := topics.check(t.Topic, t.TopicID)
+			if e != nil {
+				denied[g.Group] = append(denied[g.Group], deniedOffsets(t, e))
+			} else if topics.byID {
+				allowedIDs[t.TopicID] = true
+			}
+			return e == nil
+		})
 	}
 	return addTo(refused, len(q.Groups) == 0 && len(rest.Groups) > 0, func(r *kmsg.OffsetFetchResponse) {
+		pending := maps.Clone(denied)
 		for i := range r.Groups {
 			g := &r.Groups[i]
-			if all[g.Group] {
-				g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool {
-					return !a.sees(toDescribe, aTopic, nameOf(h.opts.Metadata.Image(), t.Topic, t.TopicID))
-				})
-			}
+			g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool {
+				return !allowedIDs[t.TopicID] && !a.sees(toDescribe, aTopic, t.Topic)
+			})
 			if g.ErrorCode == 0 {
-				g.Topics = append(g.Topics, hidden[g.Group]...)
+				g.Topics = append(g.Topics, pending[g.Group]...)
+				delete(pending, g.Group)
 			}
 		}
 		r.Groups = append(r.Groups, refused.Groups...)
 	})
 }
 
-func hiddenOffsets(q *kmsg.OffsetFetchRequestGroupTopic) kmsg.OffsetFetchResponseGroupTopic {
+func deniedOffsets(q *kmsg.OffsetFetchRequestGroupTopic, e *kerr.Error) kmsg.OffsetFetchResponseGroupTopic {
 	t := kmsg.NewOffsetFetchResponseGroupTopic()
 	t.Topic, t.TopicID = q.Topic, q.TopicID
 	for _, index := range q.Partitions {
 		p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-		p.Partition, p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode = index, -1, -1, new(""), kerr.TopicAuthorizationFailed.Code
+		p.Partition, p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode = index, -1, -1, new(""), e.Code
 		t.Partitions = append(t.Partitions, p)
 	}
 	return t
@@ -76,7 +82,7 @@ func restrictOldFetch(a *rights, q *kmsg.OffsetFetchRequest) restricted {
 	if len(rest.Topics) == 0 {
 		return restricted{}
 	}
-	rest.Version = 0 // whose answers have errors of partitions alone
+	rest.Version = 0 // puts the error into each partition
 	hidden := groupfsm.ErrorResponse(&rest, kerr.TopicAuthorizationFailed.Code).(*kmsg.OffsetFetchResponse).Topics
 	return restricted{complete: func(resp kmsg.Response) {
 		if r := resp.(*kmsg.OffsetFetchResponse); r.ErrorCode == 0 {
@@ -85,7 +91,7 @@ func restrictOldFetch(a *rights, q *kmsg.OffsetFetchRequest) restricted {
 	}}
 }
 
-// restrictTxnCommit takes out of a TxnOffsetCommit the topics that the client may not read.
+// restrictTxnCommit removes from a TxnOffsetCommit the topics that the client may not read.
 func (h *Handler) restrictTxnCommit(a *rights, q *kmsg.TxnOffsetCommitRequest) restricted {
 	switch {
 	case a.authorizer == nil:
@@ -95,12 +101,18 @@ func (h *Handler) restrictTxnCommit(a *rights, q *kmsg.TxnOffsetCommitRequest) r
 	case !a.may(toRead, aGroup, q.Group):
 		return restricted{answer: groupfsm.ErrorResponse(q, kerr.GroupAuthorizationFailed.Code)}
 	}
-	image := h.opts.Metadata.Image()
-	rest := *q
-	q.Topics, rest.Topics = splitTopics(a, toRead, q.Topics, func(t *kmsg.TxnOffsetCommitRequestTopic) string { return nameOf(image, t.Topic, t.TopicID) })
-	if len(rest.Topics) == 0 {
+	topics := h.newTopicChecker(a, toRead, q.Version >= txnCommitByIDFrom)
+	denied := q.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
+	q.Topics, _ = splitIf(q.Topics, func(t *kmsg.TxnOffsetCommitRequestTopic) bool {
+		e := topics.check(t.Topic, t.TopicID)
+		if e != nil {
+			one := &kmsg.TxnOffsetCommitRequest{Version: q.Version, Topics: []kmsg.TxnOffsetCommitRequestTopic{*t}}
+			denied.Topics = append(denied.Topics, groupfsm.ErrorResponse(one, e.Code).(*kmsg.TxnOffsetCommitResponse).Topics...)
+		}
+		return e == nil
+	})
+	if len(denied.Topics) == 0 {
 		return restricted{}
 	}
-	refused := groupfsm.ErrorResponse(&rest, kerr.TopicAuthorizationFailed.Code).(*kmsg.TxnOffsetCommitResponse)
-	return addTo(refused, len(q.Topics) == 0, func(r *kmsg.TxnOffsetCommitResponse) { r.Topics = append(r.Topics, refused.Topics...) })
+	return addTo(denied, len(q.Topics) == 0, func(r *kmsg.TxnOffsetCommitResponse) { r.Topics = append(r.Topics, denied.Topics...) })
 }

@@ -98,7 +98,7 @@ func (h *Handler) produce(r *conn.Request) error {
 		}
 	}
 	if c.transactional {
-		c.verify()
+		c.verify(image)
 	}
 	// The request itself counts as one part, so that it is answered once
 	// everything has been sent.

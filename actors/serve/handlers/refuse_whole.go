@@ -10,14 +10,14 @@ import (
 	"chronik/cluster/authz"
 )
 
-// Kafka's sentences.
+// Kafka's error messages.
 const (
 	clusterRefusal = "Cluster authorization failed."
 	topicRefusal   = "Topic authorization failed."
 )
 
-// refusesWhole tells if the client lacks the right that an API's requests need as a whole, of
-// which one is enough.
+// refusesWhole reports whether the client lacks all cluster permissions of an API that is
+// authorized as a whole. One of them is enough.
 func (h *Handler) refusesWhole(r *conn.Request, api *API) bool {
 	if !api.Whole || !h.guards(r.Conn) {
 		return false
@@ -31,14 +31,16 @@ func (h *Handler) refusesWhole(r *conn.Request, api *API) bool {
 	return !a.mayToCluster(api.Needs[0].Operation)
 }
 
-// wholeRefusal answers such a request: each thing that it names, where the answer names them
-// too, and the request itself where there is a place for it.
+// wholeRefusal returns the response to a denied request, with the error at the top level and in
+// each item, wherever the API has a field for it. It returns nil if it does not know where the
+// error goes: an empty response would report success.
 func (h *Handler) wholeRefusal(req kmsg.Request) kmsg.Response {
 	code := h.count(kerr.ClusterAuthorizationFailed)
 	resp := req.ResponseKind()
 	v := reflect.ValueOf(resp).Elem()
-	if f := v.FieldByName("ErrorCode"); f.IsValid() {
-		f.SetInt(int64(code))
+	top := v.FieldByName("ErrorCode")
+	if top.IsValid() {
+		top.SetInt(int64(code))
 	}
 	if f := v.FieldByName("ErrorMessage"); f.IsValid() {
 		f.Set(reflect.ValueOf(new(clusterRefusal)))
@@ -86,6 +88,10 @@ func (h *Handler) wholeRefusal(req kmsg.Request) kmsg.Response {
 		}
 	case *kmsg.WriteTxnMarkersRequest:
 		refuseMarkers(q, resp.(*kmsg.WriteTxnMarkersResponse), code)
+	default:
+		if !top.IsValid() {
+			return nil
+		}
 	}
 	return resp
 }

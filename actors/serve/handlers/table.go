@@ -1,6 +1,8 @@
 package handlers
 
 import (
+	"fmt"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/serve/conn"
@@ -18,11 +20,13 @@ type API struct {
 	// LeftOut says what of the API is not served, and Note what else a user
 	// should know, for COMPATIBILITY.md.
 	LeftOut, Note string
-	// Needs are the rights that a client needs, of which some depend on what it asks for. An
-	// API that asks for none says so by an empty list.
+	// Needs are the permissions that a client needs; which of them depends on the request. An API
+	// that has none and is not Public is rejected.
 	Needs []Right
-	// Whole tells that one of them decides about the whole request, before its function sees
-	// it. Else that looks for itself.
+	// Public marks an API that needs no permission.
+	Public bool
+	// Whole means that one of Needs, all on the cluster, authorizes the whole request before the
+	// handler runs. Otherwise the handler authorizes each item.
 	Whole bool
 
 	// raw decodes the request itself: the hot paths.
@@ -32,6 +36,14 @@ type API struct {
 	sync func(h *Handler, r *conn.Request, req kmsg.Request) (kmsg.Response, error)
 	// async answers later through respond.
 	async func(h *Handler, r *conn.Request, req kmsg.Request)
+}
+
+// declared reports whether the API either lists permissions or is public.
+func (a *API) declared() bool { return a.Public != (len(a.Needs) > 0) }
+
+// undeclaredError closes the connection of a request that has no declared permission.
+func undeclaredError(key protocol.APIKey) error {
+	return &conn.ProtocolError{Err: fmt.Errorf("%v is rejected: it has no declared permission", key)}
 }
 
 // Table returns what is served, by key.
@@ -72,8 +84,8 @@ func apis() []API { //nolint:funlen // it is a table
 		{Key: protocol.SyncGroup, Min: 0, Max: 5, async: (*Handler).group, Needs: []Right{{toRead, aGroup}}},
 		{Key: protocol.DescribeGroups, Min: 0, Max: 6, async: (*Handler).group, Needs: []Right{{toDescribe, aGroup}}},
 		{Key: protocol.ListGroups, Min: 0, Max: 5, async: (*Handler).group, Needs: []Right{{toDescribe, aGroup}}},
-		{Key: protocol.SaslHandshake, Min: 0, Max: 1, sync: (*Handler).saslHandshake, Needs: []Right{}, Note: "PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512, on listeners that ask for a login. Other requests in the middle of one end the connection, after ILLEGAL_SASL_STATE if their answer has a code for the whole request."},
-		{Key: protocol.ApiVersions, Min: 0, Max: 5, sync: (*Handler).apiVersions, Needs: []Right{}},
+		{Key: protocol.SaslHandshake, Min: 0, Max: 1, sync: (*Handler).saslHandshake, Public: true, Note: "PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512, on listeners that ask for a login. Other requests in the middle of one end the connection, after ILLEGAL_SASL_STATE if their answer has a code for the whole request."},
+		{Key: protocol.ApiVersions, Min: 0, Max: 5, sync: (*Handler).apiVersions, Public: true},
 		{Key: protocol.CreateTopics, Min: 2, Max: 7, AdvertisedMin: 2, sync: (*Handler).createTopics, Note: assignedOrder, Needs: []Right{{toCreate, aTopic}, {toDescribeConfigs, aTopic}}},
 		{Key: protocol.DeleteTopics, Min: 1, Max: 6, AdvertisedMin: 1, sync: (*Handler).deleteTopics, Needs: []Right{{toDelete, aTopic}}},
 		{Key: protocol.DeleteRecords, Min: 0, Max: 2, sync: (*Handler).deleteRecords, Needs: []Right{{toDelete, aTopic}}},
@@ -93,7 +105,7 @@ func apis() []API { //nolint:funlen // it is a table
 			Note: "The configuration of internal topics is fixed.",
 		},
 		{Key: protocol.DescribeLogDirs, Min: 1, Max: 5, AdvertisedMin: 1, sync: (*Handler).describeLogDirs, Needs: []Right{{toDescribe, theCluster}}, Whole: true, Note: "One directory per node."},
-		{Key: protocol.SaslAuthenticate, Min: 0, Max: 2, sync: (*Handler).saslAuthenticate, Needs: []Right{}},
+		{Key: protocol.SaslAuthenticate, Min: 0, Max: 2, sync: (*Handler).saslAuthenticate, Public: true},
 		{Key: protocol.CreatePartitions, Min: 0, Max: 3, sync: (*Handler).createPartitions, Note: assignedOrder, Needs: []Right{{toAlter, aTopic}}},
 		{Key: protocol.DeleteGroups, Min: 0, Max: 3, async: (*Handler).group, Needs: []Right{{toDelete, aGroup}}},
 		{
@@ -114,7 +126,7 @@ func apis() []API { //nolint:funlen // it is a table
 			Key: protocol.DescribeQuorum, Min: 0, Max: 2, sync: (*Handler).describeQuorum, Needs: []Right{{toDescribe, theCluster}}, Whole: true,
 			Note: "Offsets are Raft indexes of the metadata shard; any broker answers.",
 		},
-		{Key: protocol.DescribeCluster, Min: 0, Max: 2, sync: (*Handler).describeCluster, Needs: []Right{}},
+		{Key: protocol.DescribeCluster, Min: 0, Max: 2, sync: (*Handler).describeCluster, Public: true},
 		{Key: protocol.DescribeProducers, Min: 0, Max: 0, sync: (*Handler).describeProducers, Needs: []Right{{toRead, aTopic}}},
 		{Key: protocol.UnregisterBroker, Min: 0, Max: 0, sync: (*Handler).unregisterBroker, Needs: []Right{{toAlter, theCluster}}, Whole: true, Note: "For a broker that is away and has no replicas left; see chronik cluster remove."},
 		{Key: protocol.DescribeTransactions, Min: 0, Max: 0, async: (*Handler).coordinate, Needs: []Right{{toDescribe, aTransaction}, {toDescribe, aTopic}}},

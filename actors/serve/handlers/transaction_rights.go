@@ -10,8 +10,8 @@ import (
 	"chronik/cluster/txnfsm"
 )
 
-// mayProduce returns why the client gets no producer id, nil if it may have one. Without a
-// transactional id it is enough to be allowed to write to some topic.
+// mayProduce returns the error that denies the client a producer id, or nil. Without a
+// transactional id, WRITE on any topic is enough.
 func (a *rights) mayProduce(transactionalID *string) *kerr.Error {
 	switch {
 	case a.authorizer == nil:
@@ -26,14 +26,17 @@ func (a *rights) mayProduce(transactionalID *string) *kerr.Error {
 // brokersVersion is the first version of AddPartitionsToTxn that only brokers send.
 const brokersVersion = 4
 
-// restrictTransaction takes out of a request to a transaction's coordinator what the client may
-// not do.
+// restrictTransaction removes the denied items from a request to a transaction coordinator.
 func (h *Handler) restrictTransaction(a *rights, req kmsg.Request) (out restricted) {
 	if a.authorizer == nil {
 		return out
 	}
 	refuse := func(e *kerr.Error) restricted { return restricted{answer: txnfsm.ErrorResponse(req, e.Code)} }
 	switch q := req.(type) {
+	case *kmsg.InitProducerIDRequest:
+		if e := a.mayProduce(q.TransactionalID); e != nil {
+			return refuse(e)
+		}
 	case *kmsg.AddPartitionsToTxnRequest:
 		switch {
 		case q.Version >= brokersVersion && !a.mayToCluster(toActForCluster):
@@ -64,25 +67,27 @@ func (h *Handler) restrictTransaction(a *rights, req kmsg.Request) (out restrict
 				return !a.sees(toDescribe, aTransaction, s.TransactionalID)
 			})
 		}
+	default:
+		out.undeclared = true
 	}
 	return out
 }
 
-// restrictPartitions refuses all partitions if the client may not write to one: it is told
-// which, and that the others were not tried.
+// restrictPartitions rejects all partitions if the client may not write to one of them. The
+// others get OPERATION_NOT_ATTEMPTED.
 func restrictPartitions(a *rights, image *metafsm.Image, q *kmsg.AddPartitionsToTxnRequest) restricted {
 	_, refused := split(a, toWrite, aTopic, q.Topics, func(t *kmsg.AddPartitionsToTxnRequestTopic) string { return t.Topic })
 	if len(refused) == 0 {
 		return restricted{}
 	}
 	resp := txnfsm.ErrorResponse(q, kerr.OperationNotAttempted.Code).(*kmsg.AddPartitionsToTxnResponse)
+	denied := timesNamed(refused, func(t *kmsg.AddPartitionsToTxnRequestTopic) string { return t.Topic })
 	for i := range resp.Topics {
 		out := &resp.Topics[i]
 		t := image.Topic(out.Topic)
-		hidden := slices.ContainsFunc(refused, func(t kmsg.AddPartitionsToTxnRequestTopic) bool { return t.Topic == out.Topic })
 		for j := range out.Partitions {
 			switch p := &out.Partitions[j]; {
-			case hidden:
+			case denied[out.Topic] > 0:
 				p.ErrorCode = kerr.TopicAuthorizationFailed.Code
 			case t == nil || p.Partition < 0 || int(p.Partition) >= len(t.Partitions):
 				p.ErrorCode = kerr.UnknownTopicOrPartition.Code

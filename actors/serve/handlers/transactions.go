@@ -47,15 +47,14 @@ func (h *Handler) transactional() bool {
 func (h *Handler) coordinate(r *conn.Request, req kmsg.Request) {
 	a := h.rightsOf(r)
 	rest := h.restrictTransaction(&a, req)
-	if rest.answer != nil {
-		h.answerCoordinated(r, rest.answer)
+	if h.finished(r, rest) {
 		return
 	}
 	if !h.transactional() {
-		h.answerCoordinated(r, txnfsm.ErrorResponse(req, kerr.ClusterAuthorizationFailed.Code))
+		h.answerCoordinated(r, rest, txnfsm.ErrorResponse(req, kerr.ClusterAuthorizationFailed.Code))
 		return
 	}
-	h.opts.Transactions.Handle(req, rest.then(h.byCoordinator(r, req)))
+	h.opts.Transactions.Handle(req, h.byCoordinator(r, req, rest))
 }
 
 // Versions from which the broker adds partitions to transactions itself (KIP-890), and from
@@ -106,8 +105,11 @@ func (h *Handler) askToJoin(ctx context.Context, id string, pid int64, epoch int
 		return kerr.CoordinatorNotAvailable.Code
 	}
 	out := resp.(*kmsg.AddPartitionsToTxnResponse)
-	if out.ErrorCode != 0 || len(out.Transactions) != 1 {
+	switch {
+	case out.ErrorCode != 0:
 		return out.ErrorCode
+	case len(out.Transactions) != 1:
+		return kerr.UnknownServerError.Code
 	}
 	for _, t := range out.Transactions[0].Topics {
 		for _, p := range t.Partitions {
@@ -122,8 +124,8 @@ func (h *Handler) askToJoin(ctx context.Context, id string, pid int64, epoch int
 // verify asks the coordinator about batches that begin a transaction in their partitions:
 // all of the request with one question. It waits on the connection's goroutine, so that what
 // comes behind keeps its order. A marker that passes meanwhile makes apply refuse the batch
-// (rule R23).
-func (c *produceCall) verify() {
+// (rule R23). image is the one on which the topics were resolved and authorized.
+func (c *produceCall) verify(image *metafsm.Image) {
 	h, add := c.h, c.req.Version >= produceAddsFrom
 	var first batch.Batch
 	var ask []*producePart
@@ -154,13 +156,7 @@ func (c *produceCall) verify() {
 				continue // apply refuses it, or it goes on
 			}
 			ask = append(ask, p)
-			t := h.opts.Metadata.Image().Topic(string(c.req.Topics[i].Name))
-			if t == nil {
-				t = h.opts.Metadata.Image().TopicByID(c.req.Topics[i].ID)
-			}
-			if t != nil {
-				topics = addPartition(topics, t, p.resp.Index)
-			}
+			topics = addPartition(topics, topicOf(image, c.req.Topics[i].Name, c.req.Topics[i].ID), p.resp.Index)
 		}
 	}
 	if len(ask) == 0 {
@@ -243,8 +239,7 @@ func (h *Handler) txnOffsetCommit(r *conn.Request, req kmsg.Request) {
 	q := req.(*kmsg.TxnOffsetCommitRequest)
 	a := h.rightsOf(r)
 	rest := h.restrictTxnCommit(&a, q)
-	if rest.answer != nil {
-		h.answerCoordinated(r, rest.answer)
+	if h.finished(r, rest) {
 		return
 	}
 	client := clientOf(r)
@@ -257,10 +252,10 @@ func (h *Handler) txnOffsetCommit(r *conn.Request, req kmsg.Request) {
 		client.Guard, code = h.verifyOffsets(r.Conn.Context(), q)
 	}
 	if code != 0 {
-		h.answerCoordinated(r, groupfsm.ErrorResponse(q, code))
+		h.answerCoordinated(r, rest, groupfsm.ErrorResponse(q, code))
 		return
 	}
-	h.opts.Coordinators.Handle(q, client, rest.then(h.byCoordinator(r, q)))
+	h.opts.Coordinators.Handle(q, client, h.byCoordinator(r, q, rest))
 }
 
 func (h *Handler) verifyOffsets(ctx context.Context, q *kmsg.TxnOffsetCommitRequest) (guard uint64, code int16) {

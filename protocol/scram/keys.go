@@ -9,14 +9,14 @@ import (
 	"fmt"
 )
 
-// KeysTag is the tagged field by which backups ask for the keys of passwords and bring them
-// back: Kafka's requests about users tell nobody what a cluster keeps, and take passwords only.
+// KeysTag is the tagged field by which backups read and restore sealed keys. Kafka's own requests
+// never return keys and accept only salted passwords.
 const KeysTag = 20_000
 
-// errSealed is why keys are no use here.
-var errSealed = errors.New("what was kept of this password is sealed, and opens only in a cluster with the same bundle")
+// errSealed means that keys were sealed with another secret.
+var errSealed = errors.New("the credential is encrypted and can be restored only by a cluster with the same bundle")
 
-// Seal returns keys of a user as only those can read them who have the secret.
+// Seal encrypts a user's keys with a secret.
 func (k *Keys) Seal(user, secret string) ([]byte, error) {
 	box, err := sealer(secret)
 	if err != nil {
@@ -27,7 +27,7 @@ func (k *Keys) Seal(user, secret string) ([]byte, error) {
 	return box.Seal(nil, nil, text, k.Mechanism.label(user, k.Iterations)), nil
 }
 
-// OpenKeys reads what [Keys.Seal] has written for the same user.
+// OpenKeys decrypts what [Keys.Seal] returned for the same user.
 func OpenKeys(m Mechanism, iterations int, user, secret string, sealed []byte) (Keys, error) {
 	box, err := sealer(secret)
 	if err != nil {
@@ -40,12 +40,12 @@ func OpenKeys(m Mechanism, iterations int, user, secret string, sealed []byte) (
 	return Keys{}, errSealed
 }
 
-// label is what belongs to sealed keys and is no secret.
+// label returns the additional authenticated data of sealed keys.
 func (m Mechanism) label(user string, iterations int) []byte {
 	return fmt.Appendf(nil, "%d %d %s", m, iterations, user)
 }
 
-// sealer returns a cipher that brings its own random nonces.
+// sealer returns a cipher that generates its own random nonces.
 func sealer(secret string) (cipher.AEAD, error) {
 	if secret == "" {
 		return nil, errSealed

@@ -1,5 +1,5 @@
-// Package scram is the server's side of SCRAM (RFC 5802) as Kafka has it, and what a server
-// keeps of passwords. It draws no random numbers: nonces and salts come in.
+// Package scram implements the server side of SCRAM (RFC 5802) as Kafka uses it, and the stored
+// form of passwords. The caller supplies nonces and salts.
 package scram
 
 import (
@@ -14,9 +14,10 @@ import (
 	"fmt"
 	"hash"
 	"strings"
+	"unicode/utf8"
 )
 
-// Mechanism is one of Kafka's, by its number on the wire.
+// Mechanism is a SCRAM mechanism, by its number in Kafka's protocol.
 type Mechanism uint8
 
 // The mechanisms.
@@ -25,16 +26,16 @@ const (
 	SHA512 Mechanism = 2
 )
 
-// Bounds of the iterations that a password is hashed with.
+// Bounds of the PBKDF2 iteration count.
 const (
 	MinIterations = 4096
 	MaxIterations = 16384
 )
 
-// Mechanisms are all that are known.
+// Mechanisms returns the supported mechanisms.
 func Mechanisms() []Mechanism { return []Mechanism{SHA256, SHA512} }
 
-// String returns the name by which clients ask for the mechanism.
+// String returns the SASL name of the mechanism.
 func (m Mechanism) String() string {
 	switch m {
 	case SHA256:
@@ -45,7 +46,7 @@ func (m Mechanism) String() string {
 	return fmt.Sprintf("mechanism %d", uint8(m))
 }
 
-// Known tells if it is one of the mechanisms.
+// Known reports whether the mechanism is supported.
 func (m Mechanism) Known() bool { return m == SHA256 || m == SHA512 }
 
 func (m Mechanism) hash() func() hash.Hash {
@@ -55,7 +56,7 @@ func (m Mechanism) hash() func() hash.Hash {
 	return sha256.New
 }
 
-// Size returns how long keys and salted passwords are.
+// Size returns the length of keys and salted passwords.
 func (m Mechanism) Size() int { return m.hash()().Size() }
 
 func (m Mechanism) mac(key, message []byte) []byte {
@@ -64,12 +65,12 @@ func (m Mechanism) mac(key, message []byte) []byte {
 	return h.Sum(nil)
 }
 
-// Salted hashes a password. It takes milliseconds of a processor.
+// Salted hashes a password. It takes milliseconds of CPU time.
 func (m Mechanism) Salted(password string, salt []byte, iterations int) ([]byte, error) {
 	return pbkdf2.Key(m.hash(), password, salt, iterations, m.Size())
 }
 
-// Keys are what a server keeps of a password. They suffice to pose as the server, not as
+// Keys are the stored form of a password. They suffice to impersonate the server, but not
 // the user.
 type Keys struct {
 	Mechanism         Mechanism
@@ -85,7 +86,7 @@ func (m Mechanism) KeysOf(salted, salt []byte, iterations int) Keys {
 	return Keys{Mechanism: m, Iterations: iterations, Salt: salt, StoredKey: h.Sum(nil), Server: m.mac(salted, []byte("Server Key"))}
 }
 
-// Matches tells if the keys are those of a password. It costs as much as Salted.
+// Matches reports whether the keys were derived from password. It costs as much as Salted.
 func (k *Keys) Matches(password string) bool {
 	salted, err := k.Mechanism.Salted(password, k.Salt, k.Iterations)
 	if err != nil {
@@ -95,21 +96,22 @@ func (k *Keys) Matches(password string) bool {
 	return subtle.ConstantTimeCompare(of.StoredKey, k.StoredKey) == 1
 }
 
-// Exchange is one login, whose messages the caller carries.
+// Exchange is one authentication. The caller transports its messages.
 type Exchange struct {
 	User  string
 	Token bool // User is a delegation token's id
 
 	keys      Keys
+	header    string // the GS2 header of the first message
 	nonce     string
 	firstBare []byte
 	challenge []byte
 }
 
-// Errors of an exchange. None tells whether a user exists.
+// Errors of an exchange. None reveals whether a user exists.
 var (
 	errMalformed = errors.New("malformed SCRAM message")
-	// ErrProof tells that the client does not know the password.
+	// ErrProof means that the client does not know the password.
 	ErrProof = errors.New("wrong password")
 )
 
@@ -124,29 +126,38 @@ func Begin(first []byte) (*Exchange, error) {
 		return nil, errMalformed
 	}
 	fields := strings.Split(string(bare), ",")
-	if len(fields) < 2 || !strings.HasPrefix(fields[0], "n=") || !strings.HasPrefix(fields[1], "r=") || len(fields[1]) < 3 {
+	if len(fields) < 2 || !strings.HasPrefix(fields[0], "n=") || !strings.HasPrefix(fields[1], "r=") || !validNonce(fields[1][2:]) {
 		return nil, errMalformed
 	}
 	user, err := unescape(fields[0][2:])
-	if err != nil || user == "" {
+	if err != nil {
 		return nil, errMalformed
 	}
 	if len(authorize) > 0 {
-		as, err := unescape(strings.TrimPrefix(string(authorize), "a="))
-		if err != nil || as != user {
-			return nil, errors.New("a client may act for its own user only")
+		name, ok := strings.CutPrefix(string(authorize), "a=")
+		as, err := unescape(name)
+		if !ok || err != nil {
+			return nil, fmt.Errorf("%w: invalid authorization id", errMalformed)
+		}
+		if as != user {
+			return nil, errors.New("the authorization id differs from the user name")
 		}
 	}
-	e := &Exchange{User: user, nonce: fields[1][2:], firstBare: bytes.Clone(bare)}
+	e := &Exchange{User: user, header: string(first[:len(first)-len(bare)]), nonce: fields[1][2:], firstBare: bytes.Clone(bare)}
 	for _, extension := range fields[2:] {
 		e.Token = e.Token || strings.EqualFold(extension, "tokenauth=true")
 	}
 	return e, nil
 }
 
-// unescape reads a name, in which = and , are =3D and =2C.
+// validNonce reports whether s is a non-empty string of printable ASCII.
+func validNonce(s string) bool {
+	return s != "" && !strings.ContainsFunc(s, func(r rune) bool { return r < '!' || r > '~' })
+}
+
+// unescape decodes a saslname: non-empty UTF-8 without NUL, in which =3D and =2C stand for = and ,.
 func unescape(s string) (string, error) {
-	if strings.Count(s, "=") != strings.Count(s, "=3D")+strings.Count(s, "=2C") {
+	if s == "" || !utf8.ValidString(s) || strings.Contains(s, "\x00") || strings.Count(s, "=") != strings.Count(s, "=3D")+strings.Count(s, "=2C") {
 		return "", errMalformed
 	}
 	return strings.NewReplacer("=3D", "=", "=2C", ",").Replace(s), nil
@@ -171,9 +182,12 @@ func (e *Exchange) Finish(last []byte) ([]byte, error) {
 	if err != nil || len(fields) < 2 || !strings.HasPrefix(fields[0], "c=") || !strings.HasPrefix(fields[1], "r=") {
 		return nil, errMalformed
 	}
+	if !e.repeatsHeader(fields[0][2:]) {
+		return nil, fmt.Errorf("%w: c= does not repeat the header of the first message", errMalformed)
+	}
 	m := e.keys.Mechanism
 	if fields[1][2:] != e.nonce || len(proof) != m.Size() {
-		return nil, ErrProof // an answer to another challenge (CVE-2024-56128)
+		return nil, ErrProof // a response to another challenge (CVE-2024-56128)
 	}
 	message := bytes.Join([][]byte{e.firstBare, e.challenge, unproven}, []byte(","))
 	subtle.XORBytes(proof, proof, m.mac(e.keys.StoredKey, message))
@@ -183,4 +197,12 @@ func (e *Exchange) Finish(last []byte) ([]byte, error) {
 		return nil, ErrProof
 	}
 	return append([]byte("v="), base64.StdEncoding.EncodeToString(m.mac(e.keys.Server, message))...), nil
+}
+
+// repeatsHeader reports whether the value of c= is the header of the first message (RFC 5802,
+// section 6). franz-go omits the authorization id there. That is accepted, because the id can only
+// be the user name, which the proof covers.
+func (e *Exchange) repeatsHeader(encoded string) bool {
+	header, err := base64.StdEncoding.DecodeString(encoded)
+	return err == nil && (string(header) == e.header || string(header) == e.header[:1]+",,")
 }

@@ -1,6 +1,9 @@
 package scram_test
 
 import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"crypto/subtle"
 	"encoding/base64"
 	"fmt"
 	"slices"
@@ -79,9 +82,49 @@ func TestClientsLogIn(t *testing.T) {
 	}
 }
 
+// Goal: a correct proof is rejected if c= does not repeat the header of the first message.
+func TestFinalMessageRepeatsTheHeader(t *testing.T) {
+	t.Parallel()
+	salted := []byte("salted")
+	keys := scram.SHA256.KeysOf(salted, []byte("salt"), scram.MinIterations)
+	mac := func(key []byte, message string) []byte {
+		h := hmac.New(sha256.New, key)
+		h.Write([]byte(message))
+		return h.Sum(nil)
+	}
+	encode := base64.StdEncoding.EncodeToString
+	for _, c := range []struct {
+		first, final string
+		ok           bool
+	}{
+		{"n,,", "n,,", true},
+		{"y,,", "y,,", true},
+		{"n,a=u,", "n,a=u,", true},
+		{"n,a=u,", "n,,", true},
+		{"n,,", "y,,", false},
+		{"y,,", "n,,", false},
+		{"y,a=u,", "n,,", false},
+		{"n,,", "n,a=u,", false},
+		{"n,a=u,", "n,a=v,", false},
+		{"n,,", "n,,data", false},
+		{"n,,", "", false},
+	} {
+		e, err := scram.Begin([]byte(c.first + "n=u,r=x"))
+		require.NoError(t, err)
+		final := "c=" + encode([]byte(c.final)) + ",r=xy"
+		proof := mac(keys.StoredKey, "n=u,r=x,"+string(e.Challenge(&keys, "y"))+","+final)
+		subtle.XORBytes(proof, proof, mac(salted, "Client Key"))
+		_, err = e.Finish([]byte(final + ",p=" + encode(proof)))
+		require.Equal(t, c.ok, err == nil, "%+v: %v", c, err)
+	}
+}
+
 func TestMalformedMessages(t *testing.T) {
 	t.Parallel()
-	for _, first := range []string{"", "n", "n,,", "n,,n=a", "n,,r=a,n=b", "n,,n=,r=x", "p=tls-unique,,n=a,r=x", "n,a=b,n=a,r=x", "n,,n=a=b,r=x", "n,,n=a,r="} {
+	for _, first := range []string{
+		"", "n", "n,,", "n,,n=a", "n,,r=a,n=b", "n,,n=,r=x", "p=tls-unique,,n=a,r=x", "n,a=b,n=a,r=x", "n,,n=a=b,r=x", "n,,n=a,r=",
+		"n,a,n=a,r=x", "n,a=,n=a,r=x", "n,,m=x,n=a,r=x", "n,,n=a\x00,r=x", "n,,n=\xff,r=x", "n,,n=a,r=x y",
+	} {
 		_, err := scram.Begin([]byte(first))
 		require.Error(t, err, first)
 	}

@@ -10,8 +10,13 @@ import (
 	"chronik/protocol/scram"
 )
 
-// credentialsLevel is the level from which on there are users.
-const credentialsLevel = 2
+const (
+	// credentialsLevel is the feature level that introduces users.
+	credentialsLevel = 2
+	// supersededLevel is the feature level from which the cluster records which of a user's
+	// credentials was set last.
+	supersededLevel = 4
+)
 
 // Limits of users.
 const (
@@ -20,24 +25,24 @@ const (
 	maxSecretBytes = 255
 )
 
-// HasCredentials tells if the cluster's level allows [SetCredentials].
+// HasCredentials reports whether the feature level allows [SetCredentials].
 func (i *Image) HasCredentials() bool { return i.level >= credentialsLevel }
 
-// Secret are bytes that no log, dump or error shows.
+// Secret holds bytes that never appear in a log, dump or error.
 type Secret string
 
 const hidden = "(hidden)"
 
-// String returns that there is a secret.
+// String returns a placeholder.
 func (Secret) String() string { return hidden }
 
-// GoString does so for %#v.
+// GoString returns the placeholder for %#v.
 func (Secret) GoString() string { return hidden }
 
-// MarshalText does so for JSON.
+// MarshalText returns the placeholder for JSON.
 func (Secret) MarshalText() ([]byte, error) { return []byte(hidden), nil }
 
-// Credential is what the cluster keeps of a user's password for one mechanism.
+// Credential is the stored verifier of a user's password for one SCRAM mechanism.
 type Credential struct {
 	User       string
 	Mechanism  scram.Mechanism
@@ -45,9 +50,26 @@ type Credential struct {
 	Salt       Secret
 	StoredKey  Secret
 	ServerKey  Secret
+
+	// superseded is part of snapshots, never of commands; see [Credential.Superseded].
+	superseded bool
+	// lineage stays the same across password changes; see [Credential.Continues]. It is local to
+	// a replica and is not persisted.
+	lineage uint64
 }
 
-// Keys returns it as the exchange needs it.
+// Superseded reports whether the user's credential for the other mechanism was set later, and so
+// may hold a newer password. It is false for changes made below feature level 4.
+func (c *Credential) Superseded() bool { return c.superseded }
+
+// Continues reports whether c is earlier, or replaced it by password changes alone. It is false if
+// the credential was deleted in between. Both must come from the same [Machine]. A snapshot
+// does not show how a password was replaced, so a change that arrives in one counts as a deletion.
+func (c *Credential) Continues(earlier *Credential) bool {
+	return c.Mechanism == earlier.Mechanism && (c.lineage == earlier.lineage || c.StoredKey == earlier.StoredKey)
+}
+
+// Keys returns the credential in the form that a SCRAM exchange needs.
 func (c *Credential) Keys() scram.Keys {
 	return scram.Keys{
 		Mechanism: c.Mechanism, Iterations: int(c.Iterations), Salt: []byte(c.Salt), StoredKey: []byte(c.StoredKey), Server: []byte(c.ServerKey),
@@ -83,12 +105,24 @@ func (i *Image) Credential(user string, m scram.Mechanism) *Credential {
 	return i.credentials[at]
 }
 
-// DecoySeed returns a secret from which nodes derive the salts of users that do not exist, so
-// that nobody can tell them from others. It is empty before there were users.
+// CredentialsOf returns a user's credentials, sorted by mechanism. The caller must not modify them.
+func (i *Image) CredentialsOf(user string) []*Credential { return credentialsOf(i.credentials, user) }
+
+func credentialsOf(all []*Credential, user string) []*Credential {
+	from, _ := slices.BinarySearchFunc(all, CredentialKey{User: user}, (*Credential).compare)
+	to := from
+	for to < len(all) && all[to].User == user {
+		to++
+	}
+	return all[from:to:to]
+}
+
+// DecoySeed returns the secret from which nodes derive salts for users that do not exist, so that
+// clients cannot distinguish them from real users. It is empty until the first user is created.
 func (i *Image) DecoySeed() Secret { return i.decoySeed }
 
-// SetCredentials adds, replaces and deletes credentials, the latter last. Deleting what is not
-// there changes nothing.
+// SetCredentials adds, replaces and deletes credentials, deletions last. Deleting a missing
+// credential has no effect.
 type SetCredentials struct {
 	Set    []Credential
 	Delete []CredentialKey
@@ -112,6 +146,9 @@ func (c *Credential) fields(x *codec) {
 	x.str((*string)(&c.Salt))
 	x.str((*string)(&c.StoredKey))
 	x.str((*string)(&c.ServerKey))
+	if x.level >= supersededLevel {
+		x.boolean(&c.superseded)
+	}
 }
 
 func (k *CredentialKey) fields(x *codec) { x.str(&k.User); small(x, &k.Mechanism) }
@@ -123,16 +160,22 @@ func (c *SetCredentials) apply(d *draft) Result {
 		if !n.valid() {
 			return refuse(kerr.UnacceptableCredential, "the credential of user %q has no form that is known", n.User)
 		}
+		n.superseded, n.lineage = false, d.image.version+1
 		at, found := slices.BinarySearchFunc(all, CredentialKey{n.User, n.Mechanism}, (*Credential).compare)
 		if found {
+			n.lineage = all[at].lineage
 			all[at] = &n
 		} else {
 			all = slices.Insert(all, at, &n)
 		}
 	}
+	if d.image.level >= supersededLevel {
+		c.supersede(all)
+	}
 	for _, k := range c.Delete {
 		if at, found := slices.BinarySearchFunc(all, k, (*Credential).compare); found {
 			all = slices.Delete(all, at, at+1)
+			mark(credentialsOf(all, k.User), func(*Credential) bool { return false }) // the only one left
 		}
 	}
 	if len(all) > maxCredentials {
@@ -145,7 +188,27 @@ func (c *SetCredentials) apply(d *draft) Result {
 	return Result{}
 }
 
-// valid tells if a credential can be stored.
+// supersede marks the credentials that c leaves unchanged while it sets another of the same user.
+func (c *SetCredentials) supersede(all []*Credential) {
+	set := make(map[CredentialKey]bool, len(c.Set))
+	for i := range c.Set {
+		set[CredentialKey{c.Set[i].User, c.Set[i].Mechanism}] = true
+	}
+	for i := range c.Set {
+		mark(credentialsOf(all, c.Set[i].User), func(o *Credential) bool { return !set[CredentialKey{o.User, o.Mechanism}] })
+	}
+}
+
+// mark sets the superseded flags. It replaces the credentials, which earlier images share.
+func mark(credentials []*Credential, superseded func(*Credential) bool) {
+	for at, c := range credentials {
+		changed := *c
+		changed.superseded = superseded(c)
+		credentials[at] = &changed
+	}
+}
+
+// valid reports whether a credential can be stored.
 func (c *Credential) valid() bool {
 	return c.User != "" && len(c.User) <= maxUserName && c.Mechanism.Known() && c.Iterations >= scram.MinIterations && c.Iterations <= scram.MaxIterations &&
 		len(c.Salt) > 0 && len(c.Salt) <= maxSecretBytes && len(c.StoredKey) == c.Mechanism.Size() && len(c.ServerKey) == c.Mechanism.Size()

@@ -13,7 +13,7 @@ func TestSnapshotHasEveryField(t *testing.T) {
 	for round := range fields.Rounds {
 		var want state
 		fields.Fill(t, round, &want, "Image.topics", "Image.acls", "Shard.partitions", "Partition.Index", "Topic.Config", // derived
-			"Shard.closing")
+			"Shard.closing", "Credential.lineage")
 		for i, s := range want.image.shards {
 			id := uint64(i) + 1000
 			s.closing = s.closing.put(id, id, struct{}{})
@@ -38,7 +38,11 @@ func TestCommandsHaveEveryField(t *testing.T) {
 			if want == nil {
 				break
 			}
-			fields.Fill(t, round, want)
+			var derived []string
+			if k == KindSetCredentials {
+				derived = []string{"Credential.superseded", "Credential.lineage"}
+			}
+			fields.Fill(t, round, want, derived...)
 			b, err := Encode(want)
 			require.NoError(t, err)
 			got, err := Decode(b, MaxLevel)

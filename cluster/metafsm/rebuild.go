@@ -127,6 +127,7 @@ func (s *state) checkCredentials() error {
 		if !c.valid() || at > 0 && all[at-1].compare(CredentialKey{c.User, c.Mechanism}) >= 0 {
 			return fmt.Errorf("credential of user %q is out of order or has a bad form", c.User)
 		}
+		c.lineage = s.image.version
 	}
 	return nil
 }

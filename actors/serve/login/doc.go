@@ -1,6 +1,6 @@
-// Package login lets clients in: it stands before the handler of listeners that ask for SASL,
-// and keeps to Kafka's order of requests and to its codes.
+// Package login authenticates Kafka clients with SASL. Its [Gate] precedes the handler of SASL
+// listeners and follows Kafka's order of requests and error codes.
 //
-// Nothing of it is in the way of a client that has logged in, apart from one comparison. What a
-// refused client is told does not depend on whether its user exists.
+// An authenticated connection costs one comparison per request. Neither the response to a
+// rejected client nor its timing depends on whether the user exists.
 package login

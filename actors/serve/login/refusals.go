@@ -7,21 +7,28 @@ import (
 )
 
 const (
-	// refusalPause lies between two answers to failed logins of the whole node.
+	// refusalPause is the least time between two responses to failed authentications.
 	refusalPause = 5 * time.Millisecond
-	// refusalWaitMax is how long one waits for its answer at most: clients give up later.
+	// refusalWaitMax bounds the delay of such a response. It is below the timeouts of clients.
 	refusalWaitMax = 10 * time.Second
 )
 
-// refusals spaces the answers to failed logins. Clients come again when they are answered: however
-// many have a wrong password, the node has to shake hands with few of them each second, and its
-// processors are there for who is in.
+// refusals paces the responses to failed authentications. Clients retry when they receive one, so
+// this bounds the rate of handshakes and password hashes that they cause, however many they are.
 type refusals struct {
 	mu   sync.Mutex
-	last time.Time // when the last one of those that wait will be answered
+	last time.Time // when the last pending response is due
 }
 
-// reserve returns how long the answer to a login that has just failed waits, least or longer.
+// charge postpones all later responses by d.
+func (r *refusals) charge(d time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.last = r.last.Add(d)
+}
+
+// reserve returns the delay of the response to an authentication that has just failed. It is at
+// least least.
 func (r *refusals) reserve(now time.Time, least time.Duration) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -36,7 +43,7 @@ func (r *refusals) reserve(now time.Time, least time.Duration) time.Duration {
 	return at.Sub(now)
 }
 
-// Hold waits as long as a failed login does for its answer.
+// Hold delays the response to a failed authentication.
 func (g *Gate) Hold(ctx context.Context) {
 	wait := time.NewTimer(g.refusals.reserve(time.Now(), g.opts.FailureDelay))
 	defer wait.Stop()

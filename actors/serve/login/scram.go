@@ -13,6 +13,7 @@ import (
 type scramExchange struct {
 	*scram.Exchange
 	mechanism scram.Mechanism
+	keys      scram.Keys // those of the challenge
 }
 
 // beginSCRAM processes the client's first message and returns the challenge.
@@ -28,10 +29,14 @@ func (g *Gate) beginSCRAM(mechanism string, first []byte) ([]byte, *scramExchang
 	if mechanism == scram.SHA512.String() {
 		e.mechanism = scram.SHA512
 	}
-	keys := append(g.keysOf(e.User, mechanism), g.decoyOf(e.User, e.mechanism))
+	image := g.opts.Image()
+	e.keys = decoyOf(image, e.User, e.mechanism) // for every user, so that both cases take equally long
+	if c := image.Credential(e.User, e.mechanism); c != nil {
+		e.keys = c.Keys()
+	}
 	nonce := make([]byte, SaltBytes)
 	rand.Read(nonce)
-	return e.Challenge(&keys[0], base64.RawStdEncoding.EncodeToString(nonce)), e, nil
+	return e.Challenge(&e.keys, base64.RawStdEncoding.EncodeToString(nonce)), e, nil
 }
 
 // finishSCRAM verifies the client's final message and returns the server's.
@@ -40,5 +45,9 @@ func (g *Gate) finishSCRAM(e *scramExchange, last []byte) ([]byte, identity, err
 	if err != nil {
 		return nil, identity{}, fmt.Errorf("user %q: %w", e.User, err)
 	}
-	return answer, g.passwordIdentity(e.User, e.mechanism.String()), nil
+	image := g.opts.Image()
+	if c := image.Credential(e.User, e.mechanism); c == nil || string(c.StoredKey) != string(e.keys.StoredKey) {
+		return nil, identity{}, fmt.Errorf("user %q: the password was changed or deleted during the exchange", e.User)
+	}
+	return answer, g.passwordIdentity(image, e.User, e.mechanism.String()), nil
 }

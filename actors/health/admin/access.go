@@ -22,6 +22,8 @@ type Access struct {
 	// Allowed reports whether a user has DESCRIBE on the cluster, or ALTER if alter is set. If it
 	// is nil, no authenticated user has either.
 	Allowed func(user string, r *http.Request, alter bool) bool
+	// Hidden returns the names that an authorized user must not see. It may be nil.
+	Hidden func(user string, r *http.Request) Hidden
 	// CertificateRejected receives each TLS handshake that fails for its client certificate. It
 	// may be nil.
 	CertificateRejected func(from net.Addr, err error)
@@ -54,6 +56,7 @@ func (a *Access) protect(rt route) http.Handler {
 			answer(w, rejected.status, failure{rejected.reason})
 			return
 		}
+		r = a.hide(r, user, rt.permission)
 		r.Body = http.MaxBytesReader(w, r.Body, rt.bodyBytesMax)
 		if rt.audit == auditRejections {
 			rt.serve(w, r)

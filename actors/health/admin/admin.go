@@ -34,10 +34,10 @@ type Options struct {
 	// CanStop checks whether a node can be stopped. An error is answered with status
 	// 503, a [Refusal] with 409.
 	CanStop func(ctx context.Context, q StopQuery) (*StopCheck, error)
-	// Invite makes an invitation that holds for so long.
+	// Invite creates an invitation with the given lifetime.
 	Invite func(life time.Duration) (*Invitation, error)
-	// Chaos returns what breaks the node on purpose, or why that cannot be;
-	// nil: it is not allowed.
+	// Chaos returns the fault injector, or why it is unavailable. If Chaos is nil,
+	// fault injection is disabled.
 	Chaos func() (Chaos, error)
 	// Diagnosis says what is wrong with the node and the shards that it leads. An
 	// error is answered with status 503.
@@ -52,7 +52,7 @@ type Options struct {
 	// Names are the host names under which the node is asked, besides those that only it
 	// can have; see isOwnName. Requests under others are answered with status 403.
 	Names []string
-	// Access says who may ask what. The zero value lets everybody do everything.
+	// Access authenticates and authorizes requests. The zero value allows all of them.
 	Access Access
 	// ConnsMax is the largest number of open connections. Default 512.
 	ConnsMax int
@@ -83,17 +83,18 @@ func (s *Server) Serve() error {
 	return nil
 }
 
-// Close ends the server; requests under way have until ctx ends.
+// Close shuts the server down. Requests in flight may finish until ctx is done.
 func (s *Server) Close(ctx context.Context) error { return s.http.Shutdown(ctx) }
 
 // state answers {"ready": true} or {"ready": false, "reasons": [...]}.
 func state(name string, problems, degraded func() []string) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) {
-		reasons := problems()
+	return func(w http.ResponseWriter, r *http.Request) {
+		hidden := hiddenFrom(r)
+		reasons := hidden.texts(problems())
 		body := map[string]any{name: len(reasons) == 0}
 		if degraded != nil {
 			if details := degraded(); len(details) > 0 {
-				body["degraded"] = details
+				body["degraded"] = hidden.texts(details)
 			}
 		}
 		w.Header().Set("Content-Type", "application/json")

@@ -16,7 +16,7 @@ func (a api) cluster(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	answer(w, http.StatusOK, c)
+	answer(w, http.StatusOK, hiddenFrom(r).cluster(c))
 }
 
 func (a api) change(w http.ResponseWriter, r *http.Request) {

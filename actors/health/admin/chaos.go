@@ -29,8 +29,10 @@ type Cleared struct {
 	Cleared int `json:"cleared"` // faults that were active
 }
 
-func chaosStatus(w http.ResponseWriter, _ *http.Request, c Chaos) {
-	answer(w, http.StatusOK, c.Status())
+func chaosStatus(w http.ResponseWriter, r *http.Request, c Chaos) {
+	status, hidden := c.Status(), hiddenFrom(r)
+	status.Active, status.Ended = hidden.faults(status.Active), hidden.faults(status.Ended)
+	answer(w, http.StatusOK, status)
 }
 
 func clearFaults(w http.ResponseWriter, r *http.Request, c Chaos) {

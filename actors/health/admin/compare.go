@@ -67,13 +67,18 @@ func (a api) topics(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	answer(w, http.StatusOK, t)
+	hidden := hiddenFrom(r)
+	answer(w, http.StatusOK, without(t, func(t Topic) bool { return hidden.topic(t.Name) }))
 }
 
 func (a api) compare(w http.ResponseWriter, r *http.Request) {
 	q, err := parseCompareQuery(r.URL.Query())
 	if err != nil {
 		answer(w, http.StatusBadRequest, failure{err.Error()})
+		return
+	}
+	if hiddenFrom(r).topic(q.Topic) {
+		answer(w, http.StatusForbidden, failure{fmt.Sprintf("an ACL denies you DESCRIBE on topic %q", q.Topic)})
 		return
 	}
 	c, err := a.opts.Compare(r.Context(), q)

@@ -86,11 +86,13 @@ type MailboxMessage struct {
 	WaitedSeconds float64 `json:"waited_seconds"` // the first one, at most
 }
 
-func (a api) doctor(w http.ResponseWriter, _ *http.Request) {
+func (a api) doctor(w http.ResponseWriter, r *http.Request) {
 	d, err := a.opts.Diagnosis()
 	if err != nil {
 		fail(w, err)
 		return
 	}
-	answer(w, http.StatusOK, d)
+	visible := *d
+	visible.Findings = hiddenFrom(r).findings(d.Findings)
+	answer(w, http.StatusOK, &visible)
 }

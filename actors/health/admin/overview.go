@@ -57,5 +57,5 @@ func (a api) overview(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	answer(w, http.StatusOK, o)
+	answer(w, http.StatusOK, hiddenFrom(r).overview(o))
 }

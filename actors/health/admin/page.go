@@ -41,6 +41,7 @@ func (a api) page(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		status, data.Problem = http.StatusServiceUnavailable, err.Error()
 	} else {
+		o = hiddenFrom(r).overview(o)
 		first := *o
 		slices.SortFunc(first.Topics, func(a, b TopicLoad) int {
 			return cmp.Or(cmp.Compare(b.InRate+b.OutRate, a.InRate+a.OutRate), cmp.Compare(b.BytesIn+b.BytesOut, a.BytesIn+a.BytesOut), cmp.Compare(a.Topic, b.Topic))

@@ -1,0 +1,100 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/actors/chaos"
+)
+
+type faultyNode struct{ Chaos }
+
+func (faultyNode) Status() chaos.Status {
+	f := []chaos.Fault{{Request: chaos.Request{Target: "partition/secret/*"}, Hits: []string{"partition/secret/0@1.1", "partition/orders/0@2.1"}}}
+	return chaos.Status{Active: f, Ended: f}
+}
+
+// namesEverywhere is a node that has the topics orders and secret, the groups billing and
+// secret-group, and the transactional id secret-txn in every response that can hold them.
+func namesEverywhere() Options {
+	topics := func(names ...string) (all []TopicPartitions) {
+		for _, name := range names {
+			all = append(all, TopicPartitions{name, []int32{0}})
+		}
+		return all
+	}
+	findings := []Finding{
+		{Kind: KindLeaderless, Shard: 3, Problem: "shard 3 has no leader", Topics: topics("orders", "secret"), Groups: []string{"billing", "secret-group"}},
+		{Kind: KindStalledGroup, Subject: "billing on orders-0", Problem: "billing stalls in orders-0", Topics: topics("orders"), Groups: []string{"billing"}},
+		{Kind: KindStalledGroup, Subject: "billing on secret-0", Topics: topics("secret"), Groups: []string{"billing"}},
+		{Kind: KindStalledGroup, Subject: "secret-group", Groups: []string{"secret-group"}},
+		{Kind: KindHangingTxn, Subject: "secret-txn", Topics: topics("orders")},
+		{Kind: KindHangingTxn, Subject: "producer 1", Advice: "abort --topic secret", Topics: topics("secret")},
+		{Kind: KindStuckActor, Subject: "partition/secret/0@1.1", Topics: topics("secret")},
+	}
+	cluster := &Cluster{Moves: []Move{{Topic: "secret", Problem: "secret-0 is corrupt"}, {Topic: "orders"}}}
+	overview := &Overview{Cluster: cluster, Findings: findings, Load: Load{
+		Topics: []TopicLoad{{Topic: "secret"}, {Topic: "orders"}},
+		Groups: []GroupLag{{Group: "secret-group", Topic: "orders"}, {Group: "billing", Topic: "secret"}, {Group: "billing", Topic: "orders"}},
+	}}
+	lag := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "lag"}, []string{"group", "topic"})
+	for _, g := range append(overview.Groups, GroupLag{Group: `"secret\xff"`, Topic: "orders"}) {
+		lag.WithLabelValues(g.Group, g.Topic).Set(1)
+	}
+	size := prometheus.NewGauge(prometheus.GaugeOpts{Name: "size", ConstLabels: prometheus.Labels{"topic": "secret"}})
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(lag, size)
+	problems := func() []string {
+		return []string{"partition secret-2-0: corrupt", `1 actors stuck: ["partition/secret/0@1.1"]`}
+	}
+	return Options{
+		Ready: problems, Serving: problems, Degraded: problems, Health: problems, Gatherer: registry,
+		Cluster:   func(context.Context) (*Cluster, error) { return cluster, nil },
+		CanStop:   func(context.Context, StopQuery) (*StopCheck, error) { return &StopCheck{}, nil },
+		Chaos:     func() (Chaos, error) { return faultyNode{}, nil },
+		Diagnosis: func() (*Diagnosis, error) { return &Diagnosis{Findings: findings}, nil },
+		Overview:  func(context.Context) (*Overview, error) { return overview, nil },
+		Topics:    func(context.Context) ([]Topic, error) { return []Topic{{Name: "secret"}, {Name: "orders"}}, nil },
+		Compare:   func(_ context.Context, q CompareQuery) (*Comparison, error) { return &Comparison{Topic: q.Topic}, nil },
+	}
+}
+
+// Goal: no route below ALTER shows a hidden name, and hiding takes nothing from other users.
+func TestNoRouteShowsHiddenNames(t *testing.T) {
+	t.Parallel()
+	access := namedUsers()
+	access.Hidden = func(user string, _ *http.Request) Hidden {
+		if user == "operator" {
+			return nil
+		}
+		return func(_ kmsg.ACLResourceType, name string) bool { return strings.HasPrefix(name, "secret") }
+	}
+	routes := api{namesEverywhere()}.routes()
+	h, unsecured := newHandler(routes, access, nil), newHandler(routes, &Access{}, nil)
+	for _, rt := range routes {
+		if rt.permission == alter {
+			continue
+		}
+		path := rt.path + "?topic=orders&partition=0"
+		all := call(t, unsecured, "", rt.method, path, "")
+		seen := call(t, h, "viewer", rt.method, path, "")
+		require.Equal(t, all.Code, seen.Code, path)
+		require.NotContains(t, seen.Body.String(), "secret", path)
+		require.Equal(t, strings.Contains(all.Body.String(), "orders"), strings.Contains(seen.Body.String(), "orders"), path)
+		if rt.permission == describe {
+			require.Equal(t, all.Body.String(), call(t, h, "operator", rt.method, path, "").Body.String(), path)
+		}
+	}
+	findings := call(t, h, "viewer", http.MethodGet, "/api/v1/doctor", "").Body.String()
+	require.Equal(t, 7, strings.Count(findings, `"kind"`), "no finding is dropped")
+	require.Contains(t, findings, "shard 3 has no leader")
+	require.Contains(t, findings, "billing stalls in orders-0")
+	require.Contains(t, call(t, h, "", http.MethodGet, "/ready", "").Body.String(), "partition (hidden)-0: corrupt")
+	require.Equal(t, http.StatusForbidden, call(t, h, "viewer", http.MethodGet, "/api/v1/compare?topic=secret&partition=0", "").Code)
+}

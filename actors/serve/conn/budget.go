@@ -17,6 +17,8 @@ type Budget struct {
 	// than a hugeShare of either. Those of one kind wait for each other, in the order in
 	// which they came.
 	records, others, huge *runtime.Credits
+	// tokens is for the long frames of unauthenticated clients; see [Conn.ExpectToken].
+	tokens *runtime.Credits
 	// parts is for what has arrived of requests that do not go on.
 	parts *runtime.Credits
 	// waiting is for requests that wait until something happens; see [Request.Park].
@@ -41,6 +43,7 @@ func NewBudget(bytes int64, conns int) *Budget {
 		records: runtime.NewCredits("requests", bytes),
 		others:  runtime.NewCredits("requests", bytes),
 		huge:    runtime.NewCredits("requests", bytes),
+		tokens:  runtime.NewCredits("requests", tokensBytes),
 		parts:   runtime.NewCredits("requests", bytes/partsShare),
 		waiting: runtime.NewCredits("requests", bytes),
 		unread:  unread{limit: unreadShare * bytes},
@@ -54,7 +57,7 @@ func (b *Budget) Credits() []*runtime.Credits {
 
 // InUse returns the bytes of all requests that the node holds.
 func (b *Budget) InUse() int64 {
-	used := b.parts.InUse() + b.waiting.InUse()
+	used := b.parts.InUse() + b.waiting.InUse() + b.tokens.InUse()
 	for _, c := range b.Credits() {
 		used += c.InUse()
 	}

@@ -63,6 +63,9 @@ type Conn struct {
 	bare     bool
 	refused  error // set while a request is handled
 
+	tokenBytes int64 // see [Conn.ExpectToken]
+	failing    error // see [Conn.Failing]
+
 	// Session is the state of who lets clients in, and for him alone.
 	Session any
 	// Local is the handler's per-connection state. Only the reader goroutine

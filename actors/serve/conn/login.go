@@ -56,7 +56,11 @@ func (c *Conn) frameBounds() (least, most int64) {
 	if c.bare {
 		least = 1
 	}
-	if c.shut() {
+	switch {
+	case !c.shut():
+	case c.tokenBytes > 0:
+		most = tokenDiscardMax
+	default:
 		most = shortBytes // which takes nothing from others
 	}
 	return least, most

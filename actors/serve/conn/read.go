@@ -3,6 +3,7 @@ package conn
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -37,7 +38,7 @@ func (c *Conn) readRequest() error {
 	}
 	size, err := c.readSize()
 	if err != nil {
-		return err
+		return cmp.Or(c.failing, err)
 	}
 	r := c.outbox.get()
 	if r == nil || c.failed.Load() != nil {
@@ -115,6 +116,12 @@ func (c *Conn) readFrame(r *Request, size int64) (err error) {
 	receive := c.receive
 	if r.Cut {
 		receive = c.receiveCut
+	}
+	if c.tokenBytes > 0 && c.shut() {
+		r.Cut, receive = size > max(c.tokenBytes, shortBytes), c.receive
+		if r.Cut {
+			receive = c.receiveBeginning
+		}
 	}
 	if err := receive(r, int(size)); err != nil {
 		return fmt.Errorf("read frame of %d bytes: %w", size, err)
@@ -234,6 +241,9 @@ func (c *Conn) dropPart(part []byte) {
 // in the read buffer.
 func (c *Conn) want(size int) claim {
 	b := c.srv.budget
+	if c.tokenBytes > 0 && c.shut() {
+		return claim{b.tokens, int64(size)}
+	}
 	want := claim{b.others, int64(size)}
 	if weigh := c.srv.opts.Weigh; weigh != nil {
 		if key, err := c.br.Peek(2); err == nil {

@@ -19,7 +19,7 @@ type Request struct {
 	Conn   *Conn
 	Header protocol.RequestHeader
 	Body   []byte // the request after its header; aliases the frame
-	Cut    bool   // its records were left out, because it is longer than Options.FrameBytesMax
+	Cut    bool   // its records were left out, because it is longer than Options.FrameBytesMax; see also [Conn.ExpectToken]
 	State  any    // the handler's reusable per-request state; survives recycling
 	// Seconds, if the handler sets it, is told how long the request took: from
 	// its last byte here to the last byte of its response.

@@ -14,6 +14,7 @@ import (
 
 	"chronik/actors/serve/audit"
 	"chronik/actors/serve/conn"
+	"chronik/actors/serve/login/oauth"
 	"chronik/cluster/metafsm"
 	"chronik/protocol"
 	"chronik/protocol/scram"
@@ -22,7 +23,7 @@ import (
 // Plain is the mechanism in which clients send their password.
 const Plain = "PLAIN"
 
-// Mechanisms are the names of all that can be enabled.
+// Mechanisms returns the names of the mechanisms that use a password.
 func Mechanisms() []string {
 	return []string{Plain, scram.SHA256.String(), scram.SHA512.String()}
 }
@@ -35,6 +36,8 @@ type Options struct {
 	Image func() *metafsm.Image
 	// Mechanisms are those that clients may use.
 	Mechanisms []string
+	// Tokens verifies the tokens of OAUTHBEARER. If it is nil, that mechanism is not offered.
+	Tokens *oauth.Verifier
 	// Lifetime is how long a login lasts; 0: as long as the connection.
 	Lifetime time.Duration
 	// FailureDelay is how long a failed login waits for its answer at least. 0 means 100 ms.
@@ -60,6 +63,9 @@ func New(opts Options) *Gate {
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}
+	if opts.Tokens == nil {
+		opts.Mechanisms = slices.DeleteFunc(slices.Clone(opts.Mechanisms), func(m string) bool { return m == oauth.Mechanism })
+	}
 	return &Gate{opts: opts, hasher: newHasher()}
 }
 
@@ -79,6 +85,7 @@ type session struct {
 	bare      bool // tokens come without requests around them
 	mechanism string
 	exchange  *scramExchange // in flight; nil before the first message
+	rejected  error          // why the token was rejected, until the client acknowledges that
 
 	// Once the client is in. A later login must be the same.
 	user, by string
@@ -91,6 +98,8 @@ type session struct {
 // identity is the result of a successful authentication.
 type identity struct {
 	user string
+	// expires is when the credential expires; zero if it does not.
+	expires time.Time
 	// revoked returns an error once the connection must be closed. It is called periodically, by
 	// one goroutine at a time.
 	revoked func() error
@@ -182,7 +191,7 @@ func (g *Gate) shakeHands(s *session, r *conn.Request) error {
 	if err != nil {
 		return err
 	}
-	if s.stage == isIn && g.opts.Now().Sub(s.since) < again {
+	if s.stage == isIn && g.opts.Now().Sub(s.since) < again && !s.hasShortToken() {
 		return g.answerHandshake(r, kerr.IllegalSaslState)
 	}
 	if !slices.Contains(g.opts.Mechanisms, req.Mechanism) {
@@ -191,6 +200,9 @@ func (g *Gate) shakeHands(s *session, r *conn.Request) error {
 	}
 	s.stage, s.mechanism, s.exchange, s.bare = proves, req.Mechanism, nil, r.Header.Version == 0
 	r.Conn.ReadBare(s.bare)
+	if s.mechanism == oauth.Mechanism {
+		r.Conn.ExpectToken(bearerFrameBytes)
+	}
 	return g.answerHandshake(r, nil)
 }
 
@@ -224,7 +236,7 @@ func respond(r *conn.Request, resp kmsg.Response) error {
 // it is.
 func (g *Gate) authenticate(s *session, r *conn.Request) error {
 	token := r.Body
-	if !s.bare {
+	if !s.bare && !r.Cut {
 		req, err := decode[*kmsg.SASLAuthenticateRequest](r)
 		if err != nil {
 			return err
@@ -234,10 +246,17 @@ func (g *Gate) authenticate(s *session, r *conn.Request) error {
 	if s.by != "" && s.by != s.mechanism {
 		return &conn.RefusalError{Err: fmt.Errorf("user %s logs in again with another mechanism", s.user)}
 	}
+	r.Conn.ExpectToken(0)
+	if s.rejected != nil {
+		return g.fail(s, r, s.rejected)
+	}
 	answer, id, err := g.step(s, r, token)
 	user := id.user
 	if err == nil && user != "" && s.user != "" && user != s.user {
 		err = fmt.Errorf("the connection of user %s cannot become that of user %s", s.user, user)
+	}
+	if err != nil && s.mechanism == oauth.Mechanism {
+		return g.rejectToken(s, r, err)
 	}
 	if err != nil {
 		return g.refuse(s, r, fmt.Errorf("login by %s: %w", s.mechanism, err))
@@ -246,6 +265,11 @@ func (g *Gate) authenticate(s *session, r *conn.Request) error {
 	if user != "" {
 		lifetime = g.admit(s, r.Conn, id)
 	}
+	return answerToken(s, r, answer, lifetime)
+}
+
+// answerToken sends the server's message of a SASL round.
+func answerToken(s *session, r *conn.Request, answer []byte, lifetime time.Duration) error {
 	if s.bare {
 		frame, start := protocol.BeginFrame(r.Scratch())
 		frame = append(frame, answer...)
@@ -262,15 +286,16 @@ func (g *Gate) authenticate(s *session, r *conn.Request) error {
 func (g *Gate) admit(s *session, c *conn.Conn, id identity) time.Duration {
 	first := s.user == ""
 	s.stage, s.user, s.by, s.since, s.exchange = isIn, id.user, s.mechanism, g.opts.Now(), nil
-	if g.opts.Lifetime > 0 {
-		s.expires = s.since.Add(g.opts.Lifetime)
+	lifetime := g.lifetimeOf(id, s.since)
+	if lifetime > 0 {
+		s.expires = s.since.Add(lifetime)
 	}
 	c.ReadBare(false)
 	s.identity.Store(&id)
 	if first {
 		c.Admit(id.user, func() error { return s.identity.Load().revoked() })
 	}
-	return g.opts.Lifetime
+	return lifetime
 }
 
 // refuse answers a failed login after a moment, and ends the connection. A client without
@@ -279,6 +304,11 @@ func (g *Gate) refuse(s *session, r *conn.Request, reason error) error {
 	g.opts.Audit.Note(audit.Event{
 		From: r.Conn.RemoteAddr().String(), Request: protocol.SaslAuthenticate.String(), What: []string{reason.Error()}, Result: kerr.SaslAuthenticationFailed.Message,
 	})
+	return g.fail(s, r, reason)
+}
+
+// fail responds with SASL_AUTHENTICATION_FAILED after a delay and closes the connection.
+func (g *Gate) fail(s *session, r *conn.Request, reason error) error {
 	g.Hold(r.Conn.Context())
 	if s.bare {
 		return &conn.RefusalError{Err: reason}
@@ -286,13 +316,17 @@ func (g *Gate) refuse(s *session, r *conn.Request, reason error) error {
 	r.Conn.Refuse(reason)
 	resp := kmsg.NewPtrSASLAuthenticateResponse()
 	resp.ErrorCode = kerr.SaslAuthenticationFailed.Code
-	resp.ErrorMessage = new("Authentication failed: the user name or the password is wrong, or the user has none for " + s.mechanism + ".")
+	resp.ErrorMessage = new(failureMessage(s.mechanism))
 	return respond(r, resp)
 }
 
 // step processes one token of the client and returns the response. The identity's user is empty
 // until the exchange is complete.
 func (g *Gate) step(s *session, r *conn.Request, token []byte) (answer []byte, id identity, err error) {
+	if s.mechanism == oauth.Mechanism {
+		id, err = g.bearer(r, token)
+		return []byte{}, id, err
+	}
 	if s.mechanism == Plain {
 		id, err = g.plain(r, token)
 		return []byte{}, id, err

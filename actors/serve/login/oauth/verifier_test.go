@@ -224,9 +224,11 @@ func TestURLLimits(t *testing.T) {
 	i := newIssuer(t)
 	for reason, handler := range map[string]http.HandlerFunc{
 		"status 302": func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, i.URL+"/jwks", http.StatusFound) },
-		"exceeds":    func(w http.ResponseWriter, _ *http.Request) { w.Write(append(i.JWKS(), bytes.Repeat([]byte(" "), 1<<20)...)) },
-		"jwks_uri":   func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte(`{"issuer":"a"}`)) },
-		"deadline":   func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
+		"exceeds": func(w http.ResponseWriter, _ *http.Request) {
+			w.Write(append(i.JWKS(), bytes.Repeat([]byte(" "), 1<<20)...))
+		},
+		"jwks_uri": func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte(`{"issuer":"a"}`)) },
+		"deadline": func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
 	} {
 		server := httptest.NewServer(handler)
 		t.Cleanup(server.Close)

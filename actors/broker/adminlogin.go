@@ -11,6 +11,7 @@ import (
 
 	"chronik/actors/health/admin"
 	"chronik/actors/serve/audit"
+	"chronik/actors/serve/certs"
 	"chronik/cluster/metafsm"
 	"chronik/protocol/scram"
 )
@@ -58,7 +59,8 @@ func (b *Broker) countAdminFailures(a *admin.Access) {
 	b.registry.MustRegister(failed)
 	a.CertificateRejected = func(from net.Addr, err error) {
 		failed.Inc()
-		b.audit.Authenticated(audit.Authentication{Via: audit.ViaAdmin, Mechanism: audit.Certificate, From: from.String(), Err: err})
+		subject, _ := certs.Rejected(err)
+		b.audit.Authenticated(audit.Authentication{Via: audit.ViaAdmin, Mechanism: audit.Certificate, Principal: subject, From: from.String(), Err: err})
 	}
 	authenticate := a.User
 	if authenticate == nil {

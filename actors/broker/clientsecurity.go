@@ -4,10 +4,12 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
 
+	"chronik/actors/serve/audit"
 	"chronik/actors/serve/certs"
 	"chronik/actors/serve/conn"
 	"chronik/actors/serve/login"
@@ -25,17 +27,19 @@ const (
 // protocols are all that a listener can speak.
 var protocols = []string{ProtocolPlain, ProtocolTLS, ProtocolLogin, ProtocolTLSLogin}
 
-// KafkaTLS are the PEM files with which listeners of the protocol SSL encrypt the connections
-// of clients. They are read again when they change.
+// KafkaTLS holds the PEM files of the listeners with the protocols SSL and SASL_SSL. They are
+// reloaded when they change.
 type KafkaTLS struct {
 	Cert, Key string // the node's certificate chain and key
-	// ClientCA vouches for the certificates of clients, which need one then, unless
-	// ClientsOptional lets those without one in as ANONYMOUS.
+	// ClientCA holds the CAs of client certificates. If it is set, clients need a certificate, unless
+	// ClientsOptional admits those without one as ANONYMOUS.
 	ClientCA        string
 	ClientsOptional bool
-	// Principals are rules that make a user's name of a certificate's subject, as Kafka's
+	// Principals are rules that map a certificate's subject to a user name, like Kafka's
 	// ssl.principal.mapping.rules. Default: the subject itself.
 	Principals string
+	// ClientCRL holds certificate revocation lists of the CAs in ClientCA, in PEM or DER.
+	ClientCRL string
 }
 
 // ProtocolsOf gives listeners their protocols from Kafka's setting
@@ -70,7 +74,7 @@ func (l *Listener) asksForLogin() bool {
 	return l.Protocol == ProtocolLogin || l.Protocol == ProtocolTLSLogin
 }
 
-// validateTLS tells what is wrong with the protocols of listeners and their files.
+// validateTLS checks the protocols of the listeners and their TLS settings.
 func (c *Config) validateTLS() error {
 	encrypted := false
 	for i := range c.Listeners {
@@ -86,11 +90,12 @@ func (c *Config) validateTLS() error {
 		return errors.New("a listener that encrypts needs kafka-tls-cert and kafka-tls-key")
 	case !encrypted && *f != (KafkaTLS{}):
 		return errors.New("kafka-tls settings have no effect without a listener that encrypts, such as --listeners SSL://0.0.0.0:9093")
-	case f.ClientCA == "" && (f.ClientsOptional || f.Principals != ""):
-		return errors.New("certificates of clients are asked for with kafka-tls-client-ca")
+	case f.ClientCA == "" && (f.ClientsOptional || f.Principals != "" || f.ClientCRL != ""):
+		return errors.New("kafka-tls-client-optional, kafka-tls-client-crl and kafka-tls-principals have no effect without kafka-tls-client-ca")
 	}
 	_, err := certs.ParseRules(f.Principals)
-	return errors.Join(err, c.Login.validate())
+	_, versionErr := c.tlsMinVersion()
+	return errors.Join(err, versionErr, c.Login.validate())
 }
 
 // Login says how clients log in on listeners that ask for it.
@@ -117,27 +122,19 @@ func (l *Login) validate() error {
 // minLifetime leaves clients the time to log in again before it is over.
 const minLifetime = 2 * time.Second
 
-// open reads the files, nil if there are none.
-func (f *KafkaTLS) open() (*certs.Store, error) {
-	if f.Cert == "" {
-		return nil, nil
-	}
-	store, err := certs.Open(certs.Files{Cert: f.Cert, Key: f.Key, ClientCA: f.ClientCA, Optional: f.ClientsOptional})
-	if err != nil {
-		return nil, fmt.Errorf("kafka-tls: %w", err)
-	}
-	return store, nil
-}
-
-// clientTLS returns how a listener encrypts, nil if it does not.
+// clientTLS returns a listener's TLS configuration, or nil if it does not use TLS.
 func (b *Broker) clientTLS(l *Listener) *conn.TLS {
 	if !l.encrypts() {
 		return nil
 	}
-	if l.asksForLogin() {
-		return &conn.TLS{Config: b.certs.clients.Config()} // the login says who it is
+	t := &conn.TLS{Config: b.certs.clients.Config(), Track: b.certs.clients.Track}
+	t.Authenticated = func(from net.Addr, name string, err error) {
+		b.audit.Authenticated(audit.Authentication{Via: audit.ViaTLS, Mechanism: audit.Certificate, Principal: name, From: from.String(), Err: err})
 	}
-	return &conn.TLS{Config: b.certs.clients.Config(), UserOf: b.userOf}
+	if !l.asksForLogin() { // otherwise SASL determines the user
+		t.UserOf = b.userOf
+	}
+	return t
 }
 
 // userOf returns the name of the user that a certificate belongs to.

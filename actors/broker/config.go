@@ -39,6 +39,9 @@ type Config struct {
 	Listeners []Listener
 	// KafkaTLS encrypts the connections of clients to the listeners that say so.
 	KafkaTLS KafkaTLS
+	// TLSMinVersion is the lowest TLS version that the Kafka listeners and the admin API accept:
+	// "1.2", the default, or "1.3". Links between nodes always use TLS 1.3.
+	TLSMinVersion string
 	// Login says how clients log in to the listeners that ask for it.
 	Login Login
 	// AuditLog names a file that gets a line for each request that was refused or that changes

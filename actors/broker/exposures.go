@@ -47,6 +47,20 @@ func (c *Config) exposures() (out []doctor.Weakness) {
 	return slices.Concat(out, c.adminExposures(), c.peerExposures())
 }
 
+// protection summarizes the node's security settings for comparison with other nodes.
+func (c *Config) protection() doctor.Protection {
+	all := func(has func(*Listener) bool) bool {
+		return !slices.ContainsFunc(c.Listeners, func(l Listener) bool { return !has(&l) })
+	}
+	return doctor.ProtectionOf(map[doctor.Safeguard]bool{
+		doctor.ClientAuthentication: all(c.authenticatesOn),
+		doctor.ClientTLS:            all((*Listener).encrypts),
+		doctor.AdminAuthentication:  c.AdminAccess.Login,
+		doctor.PeerTLS:              c.ClusterTLS.Cert != "",
+		doctor.Revocation:           c.KafkaTLS.ClientCRL != "",
+	})
+}
+
 func (c *Config) adminExposures() []doctor.Weakness {
 	w := doctor.Weakness{Subject: "admin API"}
 	switch {

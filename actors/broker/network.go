@@ -162,7 +162,7 @@ const firstJoinTimeout = 3 * time.Second
 func (b *Broker) gossipNode() gossip.Node {
 	n := gossip.Node{
 		Name: b.node.Name, ClusterID: b.node.ClusterID(), NodeID: b.node.ID(), BootEpoch: b.node.BootEpoch,
-		KafkaAddr: core.HostPort(b.servers.advertise[0]), ClusterName: b.cfg.ClusterName,
+		KafkaAddr: core.HostPort(b.servers.advertise[0]), ClusterName: b.cfg.ClusterName, Protection: string(b.cfg.protection()),
 		Version: b.cfg.Version, RaftAddr: b.net.raftAddr, AdminAddr: reachable(b.addrs.Admin, b.net.raftAddr), Rack: b.cfg.Rack, Health: gossip.HealthStarting,
 	}
 	if b.node.ClusterID() == "" {

@@ -13,7 +13,6 @@ import (
 	"github.com/rs/zerolog"
 
 	"chronik/actors/serve/audit"
-	"chronik/actors/serve/certs"
 	"chronik/protocol/text"
 )
 
@@ -36,18 +35,6 @@ func (c *Config) validateClusterTLS() error {
 		return errors.New("cluster-tls-optional has no effect without cluster-tls-cert or gossip-keys")
 	}
 	return nil
-}
-
-// open reads the files; nil if none are given.
-func (t *ClusterTLS) open() (*certs.Store, error) {
-	if t.Cert == "" {
-		return nil, nil
-	}
-	store, err := certs.Open(certs.Files{Cert: t.Cert, Key: t.Key, ClientCA: t.CA})
-	if err != nil {
-		return nil, fmt.Errorf("cluster-tls-cert, cluster-tls-key or cluster-tls-ca: %w", err)
-	}
-	return store, nil
 }
 
 // linkTLS returns how links are encrypted, nil if they are not.

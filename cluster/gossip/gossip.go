@@ -51,7 +51,7 @@ func Open(opts Options) (*Gossip, error) {
 		return nil, err
 	}
 	opts.Self.Keyed = len(opts.Keys) > 0
-	if _, err := opts.Self.Encode(); err != nil {
+	if _, err := opts.Self.encodeFitting(); err != nil {
 		return nil, err
 	}
 	bindIP, bindPort, err := bindAddr(opts.BindAddr)

@@ -67,6 +67,9 @@ type Node struct {
 	Keyed bool
 	// ClusterName is the operator's name for the cluster. It is optional.
 	ClusterName string
+	// Protection summarizes the node's security settings for the doctor. It is optional, and is left
+	// out if the facts are too long with it.
+	Protection string
 
 	seeds seedDigest // maintained by Gossip
 }
@@ -85,6 +88,7 @@ const (
 
 	optionClusterName = "cluster"
 	optionSeeds       = "seeds"
+	optionProtection  = "sec"
 )
 
 // ErrMalformed is wrapped by every error of [DecodeNode].
@@ -131,12 +135,17 @@ func (n *Node) Encode() ([]byte, error) {
 
 // options returns the keys and values of the options that are set.
 func (n *Node) options() [][2]string {
-	all := [][2]string{{optionClusterName, n.ClusterName}, {optionSeeds, string(n.seeds)}}
+	all := [][2]string{{optionClusterName, n.ClusterName}, {optionSeeds, string(n.seeds)}, {optionProtection, n.Protection}}
 	return slices.DeleteFunc(all, func(o [2]string) bool { return o[1] == "" })
 }
 
-// encodeFitting is Encode, but drops the seeds from n if the facts are too long with them.
+// encodeFitting is Encode, but drops the protection and then the seeds from n if the facts are too
+// long with them.
 func (n *Node) encodeFitting() ([]byte, error) {
+	if meta, err := n.Encode(); err == nil {
+		return meta, nil
+	}
+	n.Protection = ""
 	if meta, err := n.Encode(); err == nil {
 		return meta, nil
 	}
@@ -246,6 +255,8 @@ func (r *nodeReader) options(n *Node) {
 		case r.err != nil:
 		case key == optionClusterName:
 			n.ClusterName = r.str()
+		case key == optionProtection:
+			n.Protection = r.str()
 		case key == optionSeeds:
 			n.seeds = seedDigest(r.str())
 		default:

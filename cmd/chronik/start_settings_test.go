@@ -177,6 +177,7 @@ func TestSettingsReachTheNode(t *testing.T) {
 		"auto-create-topics": "false", "memory": "300MiB", "replica-selector": "leader", "log-level": "error", "log-format": "console",
 		"listeners": "A://127.0.0.1:7", "advertised-listeners": "A://host:7",
 		"listener-protocols":   "A:SSL",
+		"tls-min-version":      "1.3",
 		"offsets-retention":    "60d",
 		"sasl-mechanisms":      "PLAIN",
 		"super-users":          "User:a",
@@ -191,6 +192,7 @@ func TestSettingsReachTheNode(t *testing.T) {
 		"listener-protocols":   {"--listeners=A://127.0.0.1:7,SSL://127.0.0.1:8", "--kafka-tls-cert=a", "--kafka-tls-key=b"}, "cluster-tls-cert": tls, "cluster-tls-key": tls, "cluster-tls-ca": tls, "cluster-tls-optional": tls,
 		"kafka-tls-cert": kafkaTLS, "kafka-tls-key": kafkaTLS, "kafka-tls-client-ca": kafkaTLS, "kafka-tls-client-optional": kafkaTLS,
 		"kafka-tls-principals": kafkaTLS, "admin-tls-cert": adminTLS, "admin-tls-key": adminTLS, "admin-tls-client-ca": adminTLS,
+		"kafka-tls-client-crl": kafkaTLS,
 		"allow-everyone-if-no-acl-found": {"--super-users=User:a"},
 	}
 	var s settings

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -27,6 +28,9 @@ type Access struct {
 	// CertificateRejected receives each TLS handshake that fails for its client certificate. It
 	// may be nil.
 	CertificateRejected func(from net.Addr, err error)
+	// Track registers a connection with a verified client certificate. It calls evict if the
+	// certificate is no longer accepted, until stop is called. It may be nil.
+	Track func(chains [][]*x509.Certificate, evict func(error)) (stop func())
 	// Done receives each rejected request and each request to an audited route, with its status
 	// and, if the route declares it, the part of the body that was read. It may be nil.
 	Done func(r *http.Request, user string, status int, body string)

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io"
 	"net"
@@ -50,6 +51,9 @@ type conn struct {
 	first  [1]byte
 	looked bool                     // at the first byte; only the first reader sets it, before all others
 	inside atomic.Pointer[tls.Conn] // nil: not encrypted
+	// untrack ends [Access.Track]. Only the first reader sets it, and the server closes a
+	// connection after that read.
+	untrack atomic.Pointer[func()]
 }
 
 // Accept implements net.Listener.
@@ -112,7 +116,25 @@ func (c *conn) begin() error {
 			report(c.RemoteAddr(), err)
 		}
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	c.track(inside.ConnectionState().VerifiedChains)
+	return nil
+}
+
+// track closes the connection when its client certificate is no longer accepted.
+func (c *conn) track(chains [][]*x509.Certificate) {
+	access := c.in.access
+	if len(chains) == 0 || access.Track == nil {
+		return
+	}
+	c.untrack.Store(new(access.Track(chains, func(err error) {
+		c.Conn.Close() // its handler then closes it as well
+		if access.CertificateRejected != nil {
+			access.CertificateRejected(c.RemoteAddr(), err)
+		}
+	})))
 }
 
 // begun is a connection of which a part was read.
@@ -172,6 +194,9 @@ func (c *conn) Close() error {
 	c.in.mu.Lock()
 	delete(c.in.open, c)
 	c.in.mu.Unlock()
+	if stop := c.untrack.Load(); stop != nil {
+		(*stop)()
+	}
 	if inside := c.inside.Load(); inside != nil {
 		return inside.Close()
 	}

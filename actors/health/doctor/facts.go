@@ -103,11 +103,3 @@ type Disk struct {
 	Fsync   time.Duration // mean of those that ended since the last look, 0 for none
 	Writing time.Duration // how long the write under way has lasted, 0 for none
 }
-
-// Certificate is what a node knows of one of its certificates.
-type Certificate struct {
-	To      string    // who sees it
-	Flags   string    // that name its files
-	Expires time.Time // zero: there is none
-	Problem string    // why its files are not in force, empty if they are
-}

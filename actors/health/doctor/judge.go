@@ -285,27 +285,3 @@ func judgeSpeed(f *Facts) []symptom {
 	}
 	return []symptom{s}
 }
-
-// judgeCertificates tells of those that others will refuse soon, or already do.
-func judgeCertificates(f *Facts) (out []symptom) {
-	for i := range f.Certificates {
-		c := &f.Certificates[i]
-		left := c.Expires.Sub(f.Now)
-		var problem string
-		switch {
-		case left <= 0:
-			problem = "the certificate for " + c.To + " has expired: they refuse to connect"
-		case left < ExpiryWarning:
-			problem = fmt.Sprintf("the certificate for %s expires at %s, and they refuse to connect then", c.To, c.Expires.UTC().Format(time.DateTime))
-		case c.Problem != "":
-			problem = "the new certificate for " + c.To + " is not in force: " + c.Problem
-		default:
-			continue
-		}
-		out = append(out, symptom{Finding: admin.Finding{
-			Kind: admin.KindCertificate, Subject: "certificate for " + c.To, Problem: problem,
-			Advice: "put a new certificate and its key into the files of " + c.Flags + ": the node reads them by itself",
-		}})
-	}
-	return out
-}

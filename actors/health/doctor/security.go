@@ -1,6 +1,11 @@
 package doctor
 
-import "chronik/actors/health/admin"
+import (
+	"fmt"
+	"slices"
+
+	"chronik/actors/health/admin"
+)
 
 // Weakness is a security problem of a node or of its cluster. It is reported immediately, as a
 // finding of kind [admin.KindInsecure].
@@ -16,5 +21,74 @@ func judgeSecurity(f *Facts) (out []symptom) {
 	for _, w := range f.Weaknesses {
 		out = append(out, symptom{Finding: admin.Finding{Kind: admin.KindInsecure, Subject: w.Subject, Problem: w.Problem, Advice: w.Advice}})
 	}
+	for _, finding := range disagreements(f.Members) {
+		out = append(out, symptom{Finding: finding, lasts: conflictFor})
+	}
 	return out
+}
+
+// Safeguard is a security setting that all nodes of a cluster should share.
+type Safeguard int
+
+// The safeguards. Their values are positions in a [Protection], so new ones go at the end.
+const (
+	ClientAuthentication Safeguard = iota
+	ClientTLS
+	AdminAuthentication
+	PeerTLS
+	Revocation
+)
+
+var safeguardNames = [...]string{
+	ClientAuthentication: "authentication on all Kafka listeners",
+	ClientTLS:            "TLS on all Kafka listeners",
+	AdminAuthentication:  "authentication on the admin API",
+	PeerTLS:              "TLS between nodes",
+	Revocation:           "a CRL for client certificates",
+}
+
+// Protection is what a node gossips about its safeguards: '1' or '0' for each. An older node sends
+// fewer or none, and is not compared on the rest.
+type Protection string
+
+// ProtectionOf encodes the safeguards that are on.
+func ProtectionOf(on map[Safeguard]bool) Protection {
+	p := slices.Repeat([]byte{'0'}, len(safeguardNames))
+	for s := range p {
+		if on[Safeguard(s)] {
+			p[s] = '1'
+		}
+	}
+	return Protection(p)
+}
+
+// disagreements returns a finding for each safeguard that only some members have.
+func disagreements(members []Member) (out []admin.Finding) {
+	for s, name := range safeguardNames {
+		var with, without []int32
+		for _, m := range members {
+			switch {
+			case s >= len(m.Protection):
+			case m.Protection[s] == '1':
+				with = append(with, m.ID)
+			default:
+				without = append(without, m.ID)
+			}
+		}
+		if len(with) > 0 && len(without) > 0 {
+			out = append(out, admin.Finding{
+				Kind: admin.KindInsecure, Subject: name,
+				Problem: fmt.Sprintf("the nodes disagree on %s: it is on at %s and off at %s", name, nodesNamed(with), nodesNamed(without)),
+				Advice:  "restart " + nodesNamed(without) + " with the security settings of the others: the weakest node decides what a client can do",
+			})
+		}
+	}
+	return out
+}
+
+func nodesNamed(ids []int32) string {
+	if len(ids) == 1 {
+		return "node " + nodesText(ids)
+	}
+	return "nodes " + nodesText(ids)
 }

@@ -15,6 +15,7 @@ type Member struct {
 	Name        string   // --name, by default its first advertised address
 	Addrs       []string // advertised to clients and to other nodes
 	ClusterName string   // empty if it has none
+	Protection  Protection
 }
 
 // Memory is the node's memory budget and the limit of its machine or control group, in bytes.

@@ -15,11 +15,11 @@ func TestConflictingSettingsAreFound(t *testing.T) {
 		members []Member
 		want    []string // subjects
 	}{
-		"distinct":          {[]Member{{1, "a", []string{"", "a:1"}, "x"}, {2, "b", []string{"", "b:1"}, "x"}}, nil},
+		"distinct":          {[]Member{{1, "a", []string{"", "a:1"}, "x", ""}, {2, "b", []string{"", "b:1"}, "x", ""}}, nil},
 		"partly named":      {[]Member{{ID: 1, ClusterName: "x"}, {ID: 2}}, nil},
 		"twice on one node": {[]Member{{ID: 1, Addrs: []string{"a:1", "a:1"}}}, nil},
-		"default names":     {[]Member{{1, "h:1", []string{"h:1"}, ""}, {2, "h:1", []string{"h:1"}, ""}}, []string{"address h:1"}},
-		"second listener":   {[]Member{{1, "a", []string{"a:1", "LB:2"}, ""}, {2, "b", []string{"b:1", "lb:2"}, ""}}, []string{"address lb:2"}},
+		"default names":     {[]Member{{1, "h:1", []string{"h:1"}, "", ""}, {2, "h:1", []string{"h:1"}, "", ""}}, []string{"address h:1"}},
+		"second listener":   {[]Member{{1, "a", []string{"a:1", "LB:2"}, "", ""}, {2, "b", []string{"b:1", "lb:2"}, "", ""}}, []string{"address lb:2"}},
 		"names":             {[]Member{{ID: 1, Name: "a"}, {ID: 2, Name: "b"}, {ID: 3, Name: "a"}}, []string{"name a"}},
 		"cluster names":     {[]Member{{ID: 1, ClusterName: "x"}, {ID: 2}, {ID: 3, ClusterName: "y"}}, []string{"cluster name"}},
 	} {

@@ -16,7 +16,7 @@ func (x *Examiner) members(image *metafsm.Image) (out []doctor.Member) {
 		if !known || e.State != discovery.Alive || e.BootEpoch != b.BootEpoch {
 			continue
 		}
-		m := doctor.Member{ID: b.ID, Name: core.LabelOf(b), Addrs: []string{e.RaftAddr}, ClusterName: e.ClusterName}
+		m := doctor.Member{ID: b.ID, Name: core.LabelOf(b), Addrs: []string{e.RaftAddr}, ClusterName: e.ClusterName, Protection: doctor.Protection(e.Protection)}
 		for _, l := range b.Listeners {
 			m.Addrs = append(m.Addrs, core.HostPort(l))
 		}

@@ -61,6 +61,20 @@ func checkRenewal(file string, old, next, known []*x509.Certificate, now time.Ti
 	return nil
 }
 
+// gapOf returns why clients cannot verify the chain of st, or "".
+func (s *Store) gapOf(st *state) string {
+	if !s.files.Mutual {
+		return chainGap(st.chain, s.knownCAs(st))
+	}
+	path, _ := pathOf(st.chain, nil)
+	for _, c := range path {
+		if issuerIn(st.cas, c) != nil || slices.ContainsFunc(st.cas, c.Equal) {
+			return ""
+		}
+	}
+	return fmt.Sprintf("does not lead to a CA in %s: its issuer %q is missing", s.files.ClientCA, path[len(path)-1].Issuer)
+}
+
 // chainGap returns the evidence that a chain lacks an intermediate, or "". A leaf alone does not
 // show whether its issuer is a root, so a gap can remain unnoticed.
 func chainGap(chain, known []*x509.Certificate) string {
@@ -73,7 +87,7 @@ func chainGap(chain, known []*x509.Certificate) string {
 	case issuer != nil && issuerIn(known, issuer) == nil:
 		return "" // the operator uses this intermediate as a trust anchor
 	case issuer != nil, len(path) == 1 && (len(chain) > 1 || len(top.IssuingCertificateURL) > 0):
-		return fmt.Sprintf("lacks the certificate of its issuer %q", top.Issuer)
+		return fmt.Sprintf("lacks the intermediate %q in its file", top.Issuer)
 	}
 	return ""
 }
@@ -92,7 +106,7 @@ type Status struct {
 	Intermediate, CA Expiry
 	// CRL is the issuer of the CRL whose next update is due first. It is zero if none names a time.
 	CRL Expiry
-	// Gap completes the sentence "the chain ...", if it is known to lack an intermediate.
+	// Gap completes the sentence "the certificate ...", if it is known to lack an intermediate.
 	Gap string
 }
 

@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -32,8 +33,11 @@ func (s *Store) CheckClient(chains [][]*x509.Certificate) error {
 			continue
 		}
 		// Verification stops at an intermediate that is in the CA file, whose issuers may be revoked.
-		above, _ := pathOf(slices.Concat([]*x509.Certificate{anchor}, st.cas), nil)
-		for _, c := range slices.Concat(chain, above[1:]) {
+		if !bytes.Equal(anchor.RawIssuer, anchor.RawSubject) {
+			above, _ := pathOf(slices.Concat([]*x509.Certificate{anchor}, st.cas), nil)
+			chain = slices.Concat(chain, above[1:])
+		}
+		for _, c := range chain {
 			if st.revoked.lists(c) {
 				return &rejectedError{leaf, fmt.Sprintf("the certificate of %q with serial number %X is revoked", c.Subject, c.SerialNumber)}
 			}
@@ -43,6 +47,36 @@ func (s *Store) CheckClient(chains [][]*x509.Certificate) error {
 		return &rejectedError{leaf, fmt.Sprintf("the CA of the certificate of %q is no longer trusted", leaf.Subject)}
 	}
 	return nil
+}
+
+// client is an open connection that has authenticated with a certificate.
+type client struct {
+	chains [][]*x509.Certificate
+	evict  func(error)
+}
+
+// Track calls evict once, as soon as [Store.CheckClient] fails for the verified chains of an open
+// connection. That may be before Track returns. evict must not block. The caller calls stop when the
+// connection has closed.
+func (s *Store) Track(chains [][]*x509.Certificate, evict func(error)) (stop func()) {
+	c := &client{chains, evict}
+	s.clients.Store(c, nil)
+	s.evictIfRejected(c) // the files may have changed since the handshake began
+	return func() { s.clients.Delete(c) }
+}
+
+func (s *Store) evictClients() {
+	for c := range s.clients.Range {
+		s.evictIfRejected(c.(*client))
+	}
+}
+
+func (s *Store) evictIfRejected(c *client) {
+	if err := s.CheckClient(c.chains); err != nil {
+		if _, tracked := s.clients.LoadAndDelete(c); tracked {
+			c.evict(err)
+		}
+	}
 }
 
 // Rejected reports whether a server's handshake error, or one of [Store.CheckClient], means that

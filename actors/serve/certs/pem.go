@@ -30,21 +30,12 @@ func readFile(path string) ([]byte, error) {
 	return raw, err
 }
 
-// PEMText returns a PEM file as UTF-8 without byte order marks, which hide the block that follows
-// them. Concatenated files can have one before each block.
-func PEMText(raw []byte) []byte {
-	if decoded, err := io.ReadAll(text.NewReader(bytes.NewReader(raw))); err == nil {
-		raw = decoded
-	}
-	return bytes.ReplaceAll(raw, []byte("\ufeff"), nil)
-}
-
 var errNotPEM = errors.New("it is not a PEM file; convert DER with 'openssl x509' or 'openssl pkey', and PKCS #12 with 'openssl pkcs12'")
 
 // pemBlocks returns all blocks of a file. Unlike [pem.Decode], it does not skip damaged ones.
 func pemBlocks(raw []byte) (blocks []*pem.Block, err error) {
 	const begin = "-----BEGIN"
-	raw = PEMText(raw)
+	raw = text.PEM(raw)
 	rest := raw
 	for {
 		var block *pem.Block
@@ -77,7 +68,7 @@ func (f *Files) parsePair(cert, key []byte) (pair tls.Certificate, chain []*x509
 	if err != nil {
 		return pair, nil, fmt.Errorf("%s: %w", f.Key, err)
 	}
-	if pair, err = tls.X509KeyPair(PEMText(cert), PEMText(key)); err != nil {
+	if pair, err = tls.X509KeyPair(text.PEM(cert), text.PEM(key)); err != nil {
 		for _, b := range blocks {
 			if b.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(b.Headers["Proc-Type"], "ENCRYPTED") {
 				return pair, nil, fmt.Errorf("the private key in %[1]s is encrypted, and a node takes no passphrase; decrypt it with 'openssl pkey -in %[1]s -out NEW.key'", f.Key)

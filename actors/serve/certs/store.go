@@ -20,6 +20,8 @@ type Files struct {
 	ClientCA string
 	// Optional admits clients without a certificate although there is a ClientCA.
 	Optional bool
+	// Mutual is set if peers verify Cert against their own copy of ClientCA.
+	Mutual bool
 	// CRL holds certificate revocation lists, in PEM or DER, each signed by a CA in ClientCA.
 	CRL string
 	// KnownCAs are further CA files, which need not exist. They grant no access: they only help to
@@ -42,6 +44,8 @@ var cipherSuites = []uint16{
 type Store struct {
 	files Files
 	now   atomic.Pointer[state]
+	// clients is the set of *client with an open connection.
+	clients sync.Map
 
 	mu              sync.Mutex // serializes reloads
 	pair, cas, crls digest     // of the contents that were last parsed
@@ -101,9 +105,12 @@ func (s *Store) Reload() (changed bool, err error) {
 		next.config = s.configOf(&next)
 	}
 	if changed || next.gap != "" {
-		next.gap = chainGap(next.chain, s.knownCAs(&next))
+		next.gap = s.gapOf(&next)
 	}
 	s.now.Store(&next)
+	if newCAs || newCRLs {
+		s.evictClients()
+	}
 	if last != nil && last.problem != nil && next.problem != nil && last.problem.Error() == next.problem.Error() {
 		return changed, nil
 	}

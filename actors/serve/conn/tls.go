@@ -11,28 +11,35 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"chronik/actors/serve/certs"
 )
 
-// Anonymous is the user of a connection that nobody has proven to be somebody's.
+// Anonymous is the user of a connection whose client has not authenticated.
 const Anonymous = "ANONYMOUS"
 
-// TLS has a server encrypt its connections.
+// TLS configures a server's encryption.
 type TLS struct {
 	Config *tls.Config
-	// UserOf returns whom a client's certificate stands for. An error ends the connection.
+	// UserOf maps a client certificate to a user. An error closes the connection.
 	UserOf func(*x509.Certificate) (string, error)
+	// Track is [certs.Store.Track]. It closes connections whose certificate is no longer accepted,
+	// and may be nil.
+	Track func(chains [][]*x509.Certificate, evict func(error)) (stop func())
+	// Authenticated receives each rejected client certificate with its subject, and each user that
+	// UserOf returns with a nil error. It may be nil.
+	Authenticated func(from net.Addr, name string, err error)
 	// Timeout bounds the handshake. 0 means 30 s.
 	Timeout time.Duration
 }
 
-// handshakeTimeout is how long a client may take until the connection is encrypted.
-// That of a virtual machine for Java has much to load first, and may have little of a processor.
+// handshakeTimeout is long because a JVM loads many classes first, possibly with little CPU.
 const handshakeTimeout = loginTimeout
 
 const (
-	// recordBytes is what one record of TLS carries at most.
+	// recordBytes is the largest payload of a TLS record.
 	recordBytes = 16 << 10
-	// sealedBytes is how much of what is encrypted leaves with one system call.
+	// sealedBytes is how much ciphertext one system call writes.
 	sealedBytes = 128 << 10
 )
 
@@ -46,7 +53,7 @@ type sealed struct {
 
 var recordWriters = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, recordBytes) }}
 
-// Write implements io.Writer. What is written has left after Flush.
+// Write implements io.Writer. The data is sent by Flush at the latest.
 func (s *sealed) Write(p []byte) (int, error) {
 	if s.in == nil {
 		s.in = recordWriters.Get().(*bufio.Writer)
@@ -77,7 +84,7 @@ type wire struct {
 
 var wireWriters = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, sealedBytes) }}
 
-// hold keeps what is written until let.
+// hold buffers writes until let is called.
 func (w *wire) hold() {
 	w.mu.Lock()
 	w.out = wireWriters.Get().(*bufio.Writer)
@@ -105,7 +112,7 @@ func (w *wire) Write(p []byte) (int, error) {
 	return w.out.Write(p)
 }
 
-// encrypt makes the connection one that is encrypted once it has shaken hands.
+// encrypt wraps the connection in TLS. The handshake follows in shakeHands.
 func (c *Conn) encrypt(config *tls.Config) {
 	w := &wire{Conn: c.nc}
 	tc := tls.Server(w, config)
@@ -113,12 +120,15 @@ func (c *Conn) encrypt(config *tls.Config) {
 	c.br.Reset(tc)
 }
 
-// shakeHands encrypts the connection and finds out who the client is.
+// shakeHands runs the TLS handshake and authenticates the client certificate, if there is one.
 func (c *Conn) shakeHands() error {
 	opts := c.srv.opts.TLS
 	ctx, cancel := context.WithTimeout(c.ctx, opts.Timeout)
 	defer cancel()
 	if err := c.sealed.HandshakeContext(ctx); err != nil {
+		if subject, rejected := certs.Rejected(err); rejected {
+			return c.rejectCertificate(subject, err)
+		}
 		var plain tls.RecordHeaderError
 		switch {
 		case errors.As(err, &plain):
@@ -128,18 +138,37 @@ func (c *Conn) shakeHands() error {
 		}
 		return &ProtocolError{fmt.Errorf("TLS handshake: %w", err)}
 	}
-	certs := c.sealed.ConnectionState().PeerCertificates
-	if len(certs) == 0 || opts.UserOf == nil {
+	state := c.sealed.ConnectionState()
+	if len(state.PeerCertificates) == 0 {
 		return nil
 	}
-	user, err := opts.UserOf(certs[0])
-	if err != nil {
-		return &ProtocolError{err}
+	if opts.UserOf != nil {
+		user, err := opts.UserOf(state.PeerCertificates[0])
+		if err != nil {
+			return c.rejectCertificate(state.PeerCertificates[0].Subject.String(), err)
+		}
+		c.user = user
+		c.log = c.log.With().Str("user", user).Logger()
+		if opts.Authenticated != nil {
+			opts.Authenticated(c.RemoteAddr(), user, nil)
+		}
 	}
-	c.user = user
-	c.log = c.log.With().Str("user", user).Logger()
-	return nil
+	if opts.Track != nil {
+		context.AfterFunc(c.ctx, opts.Track(state.VerifiedChains, func(err error) {
+			subject, _ := certs.Rejected(err)
+			c.Fail(c.rejectCertificate(subject, err))
+		}))
+	}
+	return c.ctx.Err()
 }
 
-// beginsTLS tells if the first bytes of a frame are those of an encrypted connection.
+// rejectCertificate reports a failed authentication and returns the error that closes the connection.
+func (c *Conn) rejectCertificate(subject string, err error) error {
+	if report := c.srv.opts.TLS.Authenticated; report != nil {
+		report(c.RemoteAddr(), subject, err)
+	}
+	return &RefusalError{fmt.Errorf("TLS client authentication: %w", err)}
+}
+
+// beginsTLS reports whether the first bytes of a frame are the start of a TLS handshake.
 func beginsTLS(prefix [4]byte) bool { return prefix[0] == 0x16 && prefix[1] == 3 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/pavlo-v-chernykh/keystore-go/v4"
 	"software.sslmate.com/src/go-pkcs12"
+
+	"chronik/protocol/text"
 )
 
 // jksMagic begins a key store in Java's own format.
@@ -67,7 +69,7 @@ func (s Settings) trust() (*x509.CertPool, error) {
 		return nil, nil
 	}
 	pool := x509.NewCertPool()
-	if pool.AppendCertsFromPEM(raw) {
+	if pool.AppendCertsFromPEM(text.PEM(raw)) {
 		return pool, nil
 	}
 	certs, err := trustStore(raw, s[trustPass])
@@ -151,7 +153,7 @@ func readPair(chain, key []byte, storePassword, keyPassword string) (*tls.Certif
 	if bytes.HasPrefix(chain, jksMagic) {
 		return jksPair(chain, storePassword, keyPassword)
 	}
-	if block, _ := pem.Decode(chain); block == nil {
+	if block, _ := pem.Decode(text.PEM(chain)); block == nil {
 		private, cert, others, err := pkcs12.DecodeChain(chain, storePassword)
 		if err != nil {
 			return nil, storeError(err)
@@ -162,6 +164,7 @@ func readPair(chain, key []byte, storePassword, keyPassword string) (*tls.Certif
 		}
 		return pair, nil
 	}
+	chain, key = text.PEM(chain), text.PEM(key)
 	if bytes.Contains(key, []byte("ENCRYPTED")) {
 		return nil, errors.New("the key is encrypted: decrypt it with 'openssl pkey', or put it into a PKCS #12 store")
 	}

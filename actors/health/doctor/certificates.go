@@ -1,0 +1,73 @@
+package doctor
+
+import (
+	"fmt"
+	"time"
+
+	"chronik/actors/health/admin"
+)
+
+// Certificate is the state of one of a node's TLS servers.
+type Certificate struct {
+	To      string    // who connects to it
+	Flags   string    // the flags that name the certificate and its key
+	Expires time.Time // of the node's own certificate
+	Problem string    // why a file is not in force, empty if all are
+	// Flaw completes the sentence "the certificate ...", if clients reject it for another reason than
+	// its expiry.
+	Flaw string
+	// Intermediate, CA and CRL are those that expire first.
+	Intermediate, CA, CRL Expiry
+}
+
+// Expiry is the end of the validity of a CA's certificate or CRL. It is zero if there is none.
+type Expiry struct {
+	Subject string // of the CA
+	At      time.Time
+	Flag    string // the flag that names the file
+}
+
+func judgeCertificates(f *Facts) (out []symptom) {
+	for i := range f.Certificates {
+		c := &f.Certificates[i]
+		add := func(subject, problem, advice string) {
+			out = append(out, symptom{Finding: admin.Finding{
+				Kind: admin.KindCertificate, Subject: subject + " for " + c.To, Problem: problem,
+				Advice: advice + "; the node reloads its files without a restart",
+			}})
+		}
+		replace := "put a new certificate, its intermediates and its key into the files of " + c.Flags
+		if when := expiring(f.Now, c.Expires); when != "" {
+			add("certificate", fmt.Sprintf("the certificate for %s %s; from then on they cannot connect", c.To, when), replace)
+		}
+		if c.Flaw != "" {
+			add("validity of the certificate", fmt.Sprintf("the certificate for %s %s", c.To, c.Flaw), replace)
+		}
+		if c.Problem != "" {
+			add("TLS files", fmt.Sprintf("a new TLS file for %s is not in force: %s", c.To, c.Problem), "correct the file")
+		}
+		if when := expiring(f.Now, c.Intermediate.At); when != "" {
+			add("intermediate", fmt.Sprintf("the intermediate %q of the certificate for %s %s; from then on they cannot connect", c.Intermediate.Subject, c.To, when), replace)
+		}
+		if when := expiring(f.Now, c.CA.At); when != "" {
+			add("CA", fmt.Sprintf("the CA %q for %s %s; from then on its certificates are rejected", c.CA.Subject, c.To, when),
+				"renew or remove it in the file of "+c.CA.Flag+", or run 'chronik secure rotate' if it is the CA of a bundle")
+		}
+		if at := c.CRL.At; !at.IsZero() && !at.After(f.Now) {
+			add("CRL", fmt.Sprintf("the CRL of %q for %s %s; it stays in force, but later revocations are unknown", c.CRL.Subject, c.To, expiring(f.Now, at)),
+				"put a current CRL into the file of "+c.CRL.Flag)
+		}
+	}
+	return out
+}
+
+// expiring describes an expiry that has passed or is within [ExpiryWarning], and returns "" for any other.
+func expiring(now, at time.Time) string {
+	switch left := at.Sub(now); {
+	case at.IsZero() || left >= ExpiryWarning:
+		return ""
+	case left <= 0:
+		return "has expired at " + at.UTC().Format(time.DateTime) + " UTC"
+	}
+	return "expires at " + at.UTC().Format(time.DateTime) + " UTC"
+}

@@ -150,7 +150,7 @@ func createACLs(ctx context.Context, c *kgo.Client, acls []authz.ACL) (added []a
 	}
 	added = []aclInfo{}
 	for i := range resp.Results {
-		if e := aclError(resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage); e != nil {
+		if e := denied(aclError(resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage), onCluster(toAlter)); e != nil {
 			err = cmp.Or(err, e)
 			continue
 		}
@@ -232,7 +232,7 @@ func (f *aclFlags) remove(cmd *cobra.Command, a []string) error {
 		}
 		gone := []aclInfo{}
 		for _, r := range resp.Results {
-			if err := aclError(r.ErrorCode, r.ErrorMessage); err != nil {
+			if err := denied(aclError(r.ErrorCode, r.ErrorMessage), onCluster(toAlter)); err != nil {
 				return err
 			}
 			for _, m := range r.MatchingACLs {
@@ -254,7 +254,7 @@ func describeACLs(ctx context.Context, c *kgo.Client, req *kmsg.DescribeACLsRequ
 	if err != nil {
 		return nil, kafkaError(err, "")
 	}
-	if err := aclError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+	if err := denied(aclError(resp.ErrorCode, resp.ErrorMessage), onCluster(toDescribe)); err != nil {
 		return nil, err
 	}
 	var all []authz.ACL

@@ -107,7 +107,7 @@ func (p *partitions) persist(ctx context.Context, topic string, partition int32,
 }
 
 func partitionError(key partitionKey, err error) error {
-	return fmt.Errorf("partition %d of topic %q: %w", key.partition, key.topic, kafkaError(err, ""))
+	return fmt.Errorf("partition %d of topic %q: %w", key.partition, key.topic, kafkaError(denied(err, onTopic(toRead, key.topic)), ""))
 }
 
 // metadata returns the current metadata of topics, or of all topics. It bypasses the client's cache.

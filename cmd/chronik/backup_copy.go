@@ -175,12 +175,12 @@ func (c *copier) groups(ctx context.Context) ([]archive.Group, error) {
 			continue // It was deleted after the listing.
 		}
 		if err != nil {
-			return nil, groupError(name, err)
+			return nil, groupError(name, denied(err, onGroup(toDescribe, name)))
 		}
 		g := archive.Group{Name: name}
 		for _, o := range offsets.Sorted() {
 			if o.Err != nil {
-				return nil, groupError(name, o.Err)
+				return nil, groupError(name, denied(o.Err, onGroup(toDescribe, name)))
 			}
 			if o.At >= 0 {
 				g.Offsets = append(g.Offsets, archive.Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.At, Metadata: o.Metadata})
@@ -280,7 +280,7 @@ func (c *copier) describeTopics(ctx context.Context) (topics []archive.Topic, er
 		case errors.Is(err, kerr.UnknownTopicOrPartition):
 			return nil, finalError{topicError(*t.Topic, err, "")}
 		case err != nil:
-			return nil, topicError(*t.Topic, err, "")
+			return nil, topicError(*t.Topic, denied(err, onTopic(toRead, *t.Topic)), "")
 		}
 		names = append(names, *t.Topic)
 		topics = append(topics, archive.Topic{
@@ -290,13 +290,13 @@ func (c *copier) describeTopics(ctx context.Context) (topics []archive.Topic, er
 	slices.SortFunc(topics, func(a, b archive.Topic) int { return strings.Compare(a.Name, b.Name) })
 	configs, err := c.admin.DescribeTopicConfigs(ctx, names...)
 	if err != nil {
-		return nil, kafkaError(err, "")
+		return nil, c.configsError(ctx, names, err)
 	}
 	for i := range topics {
 		t := &topics[i]
 		described, err := configs.On(t.Name, nil)
 		if err = errors.Join(err, described.Err); err != nil {
-			return nil, topicError(t.Name, err, "")
+			return nil, topicError(t.Name, denied(err, onTopic(toDescribeConfigs, t.Name)), "")
 		}
 		for _, kv := range described.Configs {
 			if kv.Source == kmsg.ConfigSourceDynamicTopicConfig && kv.Value != nil {
@@ -306,4 +306,18 @@ func (c *copier) describeTopics(ctx context.Context) (topics []archive.Topic, er
 		}
 	}
 	return topics, nil
+}
+
+// configsError explains a failure to describe the configurations of topics. The client library
+// does not report which topic was denied, so they are requested again one by one.
+func (c *copier) configsError(ctx context.Context, names []string, err error) error {
+	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return kafkaError(err, "")
+	}
+	for _, name := range names {
+		if _, err := c.admin.DescribeTopicConfigs(ctx, name); errors.Is(err, kerr.TopicAuthorizationFailed) {
+			return denied(err, onTopic(toDescribeConfigs, name))
+		}
+	}
+	return denied(err, onTopic(toDescribeConfigs))
 }

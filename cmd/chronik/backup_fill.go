@@ -223,7 +223,7 @@ func (f *filling) produce(ctx context.Context, b batch.Batch, at int64) error {
 			return nil
 		}
 		written = got.BaseOffset
-		return err
+		return denied(err, onTopic(toWrite, f.name()))
 	})
 	if err == nil && written != at {
 		return f.disturbed()

@@ -207,7 +207,7 @@ func (r *restorer) prepare(ctx context.Context) error {
 		return kafkaError(err, "")
 	}
 	if r.own, err = r.admin.FetchOffsets(ctx, r.marker); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return groupError(r.marker, err)
+		return groupError(r.marker, denied(err, onGroup(toRead, r.marker)))
 	}
 	var taken []string
 	for _, t := range r.copy.Topics {
@@ -240,7 +240,7 @@ func (r *restorer) run(ctx context.Context) error {
 		err = kerr.ErrorForCode(r.producer.ErrorCode)
 	}
 	if err != nil {
-		return kafkaError(err, "")
+		return kafkaError(denied(err, onCluster(kmsg.ACLOperationIdempotentWrite)), "")
 	}
 	var jobs []*filling
 	for i := range r.copy.Topics {
@@ -277,7 +277,7 @@ func (r *restorer) run(ctx context.Context) error {
 		return err
 	})
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return groupError(r.marker, err)
+		return groupError(r.marker, denied(err, onGroup(toDelete, r.marker)))
 	}
 	return nil
 }
@@ -316,7 +316,7 @@ func (r *restorer) create(ctx context.Context, t *archive.Topic) error {
 	name := r.prefix + t.Name
 	made, err := r.admin.CreateTopic(ctx, int32(len(t.Partitions)), -1, configs, name)
 	if err != nil {
-		return topicError(name, err, made.ErrMessage)
+		return topicError(name, denied(err, onTopic(toCreate, name)), made.ErrMessage)
 	}
 	mark := make(kadm.Offsets)
 	mark.AddOffset(name, 0, 0, -1)
@@ -352,11 +352,11 @@ func (r *restorer) configure(ctx context.Context, t *archive.Topic) error {
 	name := r.prefix + t.Name
 	answers, err := r.admin.AlterTopicConfigs(ctx, ops, name)
 	if err != nil {
-		return topicError(name, err, "")
+		return topicError(name, denied(err, onTopic(toAlterConfigs, name)), "")
 	}
 	for _, a := range answers {
 		if a.Err != nil {
-			return topicError(name, a.Err, a.ErrMessage)
+			return topicError(name, denied(a.Err, onTopic(toAlterConfigs, name)), a.ErrMessage)
 		}
 	}
 	return nil

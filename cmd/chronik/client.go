@@ -147,11 +147,11 @@ func reach[T any](ctx context.Context, request func() (T, error)) (T, error) {
 func topicDetail(ctx context.Context, a *kadm.Client, name string) (kadm.TopicDetail, error) {
 	topics, err := a.ListTopics(ctx, name)
 	if err != nil {
-		return kadm.TopicDetail{}, kafkaError(err, "")
+		return kadm.TopicDetail{}, kafkaError(denied(err, onTopic(toDescribe, name)), "")
 	}
 	t := topics[name]
 	if t.Err != nil {
-		return t, topicError(name, t.Err, "")
+		return t, topicError(name, denied(t.Err, onTopic(toDescribe, name)), "")
 	}
 	return t, nil
 }

@@ -33,7 +33,7 @@ func newSpan() *span {
 func (f *consumeFlags) addSpan(ctx context.Context, a *kadm.Client, s *span, topics []string, start startPoint) error {
 	details, err := a.ListTopicsWithInternal(ctx, topics...)
 	if err != nil {
-		return kafkaError(err, "")
+		return kafkaError(denied(err, onTopic(toRead, topics...)), "")
 	}
 	list := a.ListEndOffsets
 	if f.readCommitted {
@@ -41,11 +41,11 @@ func (f *consumeFlags) addSpan(ctx context.Context, a *kadm.Client, s *span, top
 	}
 	highs, err := list(ctx, topics...)
 	if err != nil {
-		return kafkaError(err, "")
+		return kafkaError(denied(err, onTopic(toRead, topics...)), "")
 	}
 	lows, err := a.ListStartOffsets(ctx, topics...)
 	if err != nil {
-		return kafkaError(err, "")
+		return kafkaError(denied(err, onTopic(toRead, topics...)), "")
 	}
 	// at returns the offsets that a time stands for.
 	at := func(p startPoint) (kadm.ListedOffsets, error) {
@@ -53,7 +53,7 @@ func (f *consumeFlags) addSpan(ctx context.Context, a *kadm.Client, s *span, top
 			return highs, nil
 		}
 		times, err := a.ListOffsetsAfterMilli(ctx, p.milli, topics...)
-		return times, kafkaError(err, "")
+		return times, kafkaError(denied(err, onTopic(toRead, topics...)), "")
 	}
 	starts, err := at(start)
 	if err != nil {
@@ -66,7 +66,7 @@ func (f *consumeFlags) addSpan(ctx context.Context, a *kadm.Client, s *span, top
 	for _, topic := range topics {
 		t := details[topic]
 		if t.Err != nil {
-			return topicError(topic, t.Err, "")
+			return topicError(topic, denied(t.Err, onTopic(toRead, topic)), "")
 		}
 		partitions := f.partitions
 		if len(partitions) == 0 {
@@ -99,7 +99,7 @@ func listed(offsets kadm.ListedOffsets, topic string, partition int32) (int64, e
 	if !ok {
 		return 0, errors.New("the broker did not tell its offsets")
 	}
-	return o.Offset, kafkaError(o.Err, "")
+	return o.Offset, kafkaError(denied(o.Err, onTopic(toRead, topic)), "")
 }
 
 // done tells if positions, a part of the partitions, are all at the end.

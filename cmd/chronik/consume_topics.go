@@ -76,14 +76,14 @@ func (c topicChoice) find(ctx context.Context, a *kadm.Client) (found []string, 
 	}
 	topics, err := a.ListTopicsWithInternal(ctx, asked...)
 	if err != nil {
-		return nil, c, kafkaError(err, "")
+		return nil, c, kafkaError(denied(err, onTopic(toRead, asked...)), "")
 	}
 	for _, name := range c.names {
 		switch t, listed := topics[name]; {
 		case !listed, errors.Is(t.Err, kerr.UnknownTopicOrPartition):
 			missing.names = append(missing.names, name)
 		case t.Err != nil:
-			return nil, c, topicError(name, t.Err, "")
+			return nil, c, topicError(name, denied(t.Err, onTopic(toRead, name)), "")
 		default:
 			found = append(found, name)
 		}

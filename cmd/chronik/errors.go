@@ -58,7 +58,7 @@ func sentence(err error) string {
 // said beyond its error code, empty if nothing.
 func kafkaError(err error, message string) error {
 	var code *kerr.Error
-	if !errors.As(err, &code) {
+	if _, explained := errors.AsType[*deniedError](err); explained || !errors.As(err, &code) {
 		return err
 	}
 	if message == "" {

@@ -44,7 +44,7 @@ func (f *groupDeleteFlags) run(cmd *cobra.Command, names []string) error {
 		for _, name := range names {
 			_, err := reach(ctx, func() (kadm.DeleteGroupResponse, error) { return a.DeleteGroup(ctx, name) })
 			if err != nil {
-				errs = append(errs, groupError(name, err))
+				errs = append(errs, groupError(name, denied(err, onGroup(toDelete, name))))
 				continue
 			}
 			deleted = append(deleted, name)

@@ -95,7 +95,7 @@ func describeGroup(ctx context.Context, a *kadm.Client, name string) (*groupDesc
 		return nil, fmt.Errorf("group %q does not exist", name)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("group %q: %w", name, kafkaError(err, ""))
+		return nil, fmt.Errorf("group %q: %w", name, kafkaError(denied(err, onGroup(toDescribe, name), onTopic(toDescribe)), ""))
 	}
 	d := &groupDescription{
 		Group: name, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol, Coordinator: g.Coordinator.NodeID,

@@ -111,20 +111,20 @@ func (f *groupResetFlags) run(cmd *cobra.Command, group string) error {
 func offsetsBefore(ctx context.Context, a *kadm.Client, group string) (kadm.OffsetResponses, error) {
 	described, err := reach(ctx, func() (kadm.DescribedGroups, error) { return a.DescribeGroups(ctx, group) })
 	if err != nil {
-		return nil, groupError(group, err)
+		return nil, groupError(group, denied(err, onGroup(toRead, group)))
 	}
 	g := described[group]
 	switch {
 	case errors.Is(g.Err, kerr.GroupIDNotFound):
 		return nil, nil
 	case g.Err != nil:
-		return nil, groupError(group, g.Err)
+		return nil, groupError(group, denied(g.Err, onGroup(toRead, group)))
 	case len(g.Members) > 0:
 		return nil, fmt.Errorf("group %q has %s: stop them first", group, count(len(g.Members), "member"))
 	}
 	offsets, err := reach(ctx, func() (kadm.OffsetResponses, error) { return a.FetchOffsets(ctx, group) })
 	if err != nil {
-		return nil, groupError(group, err)
+		return nil, groupError(group, denied(err, onGroup(toRead, group)))
 	}
 	return offsets, nil
 }
@@ -138,7 +138,7 @@ func commitAll(ctx context.Context, a *kadm.Client, group string, offsets kadm.O
 		return fmt.Errorf("group %q has members meanwhile: stop them first", group)
 	}
 	if err != nil {
-		return groupError(group, err)
+		return groupError(group, denied(err, onGroup(toRead, group), onTopic(toRead, offsets.TopicsSet().Topics()...)))
 	}
 	return nil
 }

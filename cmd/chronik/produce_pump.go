@@ -276,7 +276,11 @@ func (p *producer) failure() error {
 	if p.longest > 0 {
 		size = fmt.Sprintf(" with %d bytes", p.longest)
 	}
-	return fmt.Errorf("%s failed because of line %d%s: %w", count(p.sum.Failed, "record"), p.line, size, topicError(p.sum.Topic, p.first, ""))
+	cause := topicError(p.sum.Topic, denied(p.first, onTopic(toWrite, p.sum.Topic), onTxn(toWrite)), "")
+	if errors.Is(cause, kerr.TopicAuthorizationFailed) {
+		cause = fmt.Errorf("%w; a topic that does not exist yet also needs CREATE", cause)
+	}
+	return fmt.Errorf("%s failed because of line %d%s: %w", count(p.sum.Failed, "record"), p.line, size, cause)
 }
 
 func (p *producer) summary(took time.Duration) produceSummary {

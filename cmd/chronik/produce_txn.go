@@ -38,7 +38,7 @@ func (p *producer) begin() error {
 	}
 	if err := p.client.BeginTransaction(); err != nil {
 		p.txn.dead = true
-		return fmt.Errorf("beginning a transaction: %w", kafkaError(err, ""))
+		return fmt.Errorf("beginning a transaction: %w", kafkaError(denied(err, onTxn(toWrite)), ""))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -103,9 +103,9 @@ func (p *producer) endTxn(how kgo.TransactionEndTry) error {
 	case err == nil:
 		return fmt.Errorf("the transaction with the last %s was aborted", records)
 	case how == kgo.TryAbort:
-		return fmt.Errorf("the transaction with the last %s is not committed, and ends within %v: %w", records, x.timeout, kafkaError(err, ""))
+		return fmt.Errorf("the transaction with the last %s is not committed, and ends within %v: %w", records, x.timeout, kafkaError(denied(err, onTxn(toWrite), onTopic(toWrite)), ""))
 	case refused:
-		return fmt.Errorf("the transaction with the last %s was not committed: %w", records, kafkaError(err, ""))
+		return fmt.Errorf("the transaction with the last %s was not committed: %w", records, kafkaError(denied(err, onTxn(toWrite), onTopic(toWrite)), ""))
 	}
 	return fmt.Errorf("it is not known if the transaction with the last %s is committed, 'chronik txn describe %s' tells: %w", records, x.id, err)
 }

@@ -105,14 +105,14 @@ func (f *topicAlterFlags) alterConfigs(ctx context.Context, a *kadm.Client, name
 	}
 	res, err := alter(ctx, ops, name)
 	if err != nil {
-		return kafkaError(err, "")
+		return kafkaError(denied(err, onTopic(toAlterConfigs, name)), "")
 	}
 	r, err := res.On(name, nil)
 	if err == nil {
 		err = r.Err
 	}
 	if err != nil {
-		return topicError(name, err, r.ErrMessage)
+		return topicError(name, denied(err, onTopic(toAlterConfigs, name)), r.ErrMessage)
 	}
 	return nil
 }
@@ -141,14 +141,14 @@ func (f *topicAlterFlags) grow(ctx context.Context, a *kadm.Client, name string)
 	}
 	res, err := update(ctx, int(f.partitions), name)
 	if err != nil {
-		return kafkaError(err, "")
+		return kafkaError(denied(err, onTopic(toAlter, name)), "")
 	}
 	r, err := res.On(name, nil)
 	if err == nil {
 		err = r.Err
 	}
 	if err != nil {
-		return topicError(name, err, r.ErrMessage)
+		return topicError(name, denied(err, onTopic(toAlter, name)), r.ErrMessage)
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func (f *topicCreateFlags) run(cmd *cobra.Command, name string) error {
 	return f.withAdmin(cmd, func(ctx context.Context, a *kadm.Client) error {
 		t, err := a.CreateTopic(ctx, f.partitions, f.replicationFactor, values, name)
 		if err != nil {
-			return topicError(name, err, t.ErrMessage)
+			return topicError(name, denied(err, onTopic(toCreate, name)), t.ErrMessage)
 		}
 		info := topicInfo{
 			Name: name, ID: topicID(t.ID),

@@ -40,13 +40,13 @@ func (f *topicDeleteFlags) run(cmd *cobra.Command, names []string) error {
 	return f.withAdmin(cmd, func(ctx context.Context, a *kadm.Client) error {
 		res, err := a.DeleteTopics(ctx, names...)
 		if err != nil {
-			return kafkaError(err, "")
+			return kafkaError(denied(err, onTopic(toDelete, names...)), "")
 		}
 		deleted := []string{}
 		var errs []error
 		for _, t := range res.Sorted() {
 			if t.Err != nil {
-				errs = append(errs, topicError(t.Topic, t.Err, t.ErrMessage))
+				errs = append(errs, topicError(t.Topic, denied(t.Err, onTopic(toDelete, t.Topic)), t.ErrMessage))
 				continue
 			}
 			deleted = append(deleted, t.Topic)

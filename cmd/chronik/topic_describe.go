@@ -117,7 +117,7 @@ func knownOffsets(ctx context.Context, list func(context.Context, ...string) (ka
 	defer cancel()
 	offsets, err := list(ctx, topic)
 	if _, partly := errors.AsType[*kadm.ShardErrors](err); err != nil && !partly && ctx.Err() == nil {
-		return nil, kafkaError(err, "")
+		return nil, kafkaError(denied(err, onTopic(toDescribe, topic)), "")
 	}
 	return offsets, nil
 }
@@ -134,14 +134,14 @@ func offsetOf(offsets kadm.ListedOffsets, topic string, partition int32) *int64 
 func topicConfigs(ctx context.Context, a *kadm.Client, name string) ([]configInfo, error) {
 	resources, err := a.DescribeTopicConfigs(ctx, name)
 	if err != nil {
-		return nil, kafkaError(err, "")
+		return nil, kafkaError(denied(err, onTopic(toDescribeConfigs, name)), "")
 	}
 	r, err := resources.On(name, nil)
 	if err == nil {
 		err = r.Err
 	}
 	if err != nil {
-		return nil, topicError(name, err, r.ErrMessage)
+		return nil, topicError(name, denied(err, onTopic(toDescribeConfigs, name)), r.ErrMessage)
 	}
 	configs := []configInfo{}
 	for _, c := range r.Configs {

@@ -72,7 +72,7 @@ func (f *topicTrimFlags) run(cmd *cobra.Command, name string) error {
 			return err
 		})
 		if err != nil && len(res) == 0 {
-			return kafkaError(err, "")
+			return kafkaError(denied(err, onTopic(toDelete, name)), "")
 		}
 		return f.print(cmd, name, res)
 	})
@@ -82,11 +82,11 @@ func (f *topicTrimFlags) run(cmd *cobra.Command, name string) error {
 func (f *topicTrimFlags) offsets(ctx context.Context, a *kadm.Client, name string, one bool) (kadm.Offsets, error) {
 	topics, err := a.ListTopics(ctx, name)
 	if err != nil {
-		return nil, kafkaError(err, "")
+		return nil, kafkaError(denied(err, onTopic(toDelete, name)), "")
 	}
 	t := topics[name]
 	if t.Err != nil {
-		return nil, topicError(name, t.Err, "")
+		return nil, topicError(name, denied(t.Err, onTopic(toDelete, name)), "")
 	}
 	offsets := make(kadm.Offsets)
 	if !one {
@@ -112,7 +112,7 @@ func (f *topicTrimFlags) print(cmd *cobra.Command, name string, res kadm.DeleteR
 		case errors.Is(r.Err, kerr.PolicyViolation):
 			errs = append(errs, fmt.Errorf("%s-%d: a compacted topic keeps its records (POLICY_VIOLATION)", name, r.Partition))
 		case r.Err != nil:
-			errs = append(errs, fmt.Errorf("%s-%d: %w", name, r.Partition, kafkaError(r.Err, "")))
+			errs = append(errs, fmt.Errorf("%s-%d: %w", name, r.Partition, kafkaError(denied(r.Err, onTopic(toDelete, name)), "")))
 		default:
 			out = append(out, trimmedPartition{r.Partition, r.LowWatermark})
 		}

@@ -78,7 +78,7 @@ func describeTxn(ctx context.Context, a *kadm.Client, id string) (*txnInfo, erro
 		return nil, fmt.Errorf("transactional id %q does not exist", id)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("transactional id %q: %w", id, kafkaError(err, ""))
+		return nil, fmt.Errorf("transactional id %q: %w", id, kafkaError(denied(err, onTxn(toDescribe, id)), ""))
 	}
 	t := txnInfoOf(&d)
 	return &t, nil
@@ -96,7 +96,7 @@ func (t *txnInfo) writes(ctx context.Context, a *kadm.Client) ([]txnWrites, erro
 	}
 	described, err := a.DescribeProducers(ctx, set)
 	if err != nil {
-		return nil, kafkaError(err, "")
+		return nil, kafkaError(denied(err, onTopic(toRead, set.Topics()...)), "")
 	}
 	for _, p := range t.Partitions {
 		for _, partition := range p.Partitions {

@@ -76,7 +76,7 @@ func listTxns(ctx context.Context, a *kadm.Client, producers []int64, states []s
 	}
 	described, err := a.DescribeTransactions(ctx, listed.TransactionalIDs()...)
 	if err != nil {
-		return nil, kafkaError(err, "")
+		return nil, kafkaError(denied(err, onTxn(toDescribe)), "")
 	}
 	var out []txnInfo
 	for _, d := range described.Sorted() {

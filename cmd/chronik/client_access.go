@@ -170,20 +170,28 @@ func (f *accessFlags) password(s access.Settings) error {
 	return nil
 }
 
-// readSecret reads a file that holds a secret in its only line. - is in, if there is one.
+// secretFileMax is the size limit of a file with a secret.
+const secretFileMax = 64 << 10
+
+// readSecret returns the only line of a file, unchanged. The path - means in, unless that is nil.
 func readSecret(path string, in io.Reader) (string, error) {
-	var raw []byte
-	var err error
-	if path == "-" && in != nil {
-		raw, err = io.ReadAll(in)
-	} else {
-		raw, err = os.ReadFile(path)
+	if path != "-" || in == nil {
+		file, err := os.Open(path)
+		if err != nil {
+			return "", err
+		}
+		defer file.Close()
+		in = file
 	}
-	if err == nil {
-		raw, err = text.Decode(raw)
-	}
+	raw, err := io.ReadAll(io.LimitReader(in, secretFileMax+1))
 	if err != nil {
 		return "", err
+	}
+	if len(raw) > secretFileMax {
+		return "", fmt.Errorf("%s is larger than %d KiB; it must have a password in its only line", path, secretFileMax>>10)
+	}
+	if raw, err = text.DecodeVerbatim(raw); err != nil {
+		return "", fmt.Errorf("%s: %w", path, err)
 	}
 	secret, rest, _ := strings.Cut(string(raw), "\n")
 	if secret == "" || strings.TrimSpace(rest) != "" {

@@ -20,8 +20,8 @@ import (
 func newUser() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "user", Short: "Create, list and delete users, and change their passwords", GroupID: groupClient,
-		Long: `Manage the users that log in by SCRAM, or by PLAIN to chronik. A password is hashed
-here, and the cluster keeps only what it needs to recognise it.`,
+		Long: `Manage the users that authenticate with SCRAM, with PLAIN or at the admin API.
+Passwords are hashed by this command. The cluster stores only SCRAM verifiers.`,
 		Example: `  chronik user create alice
   chronik user list
   chronik user passwd alice
@@ -32,7 +32,7 @@ here, and the cluster keeps only what it needs to recognise it.`,
 	return cmd
 }
 
-// userFlags are those of commands that set a password.
+// userFlags are the flags of commands that set a password.
 type userFlags struct {
 	clientFlags
 	file       string
@@ -44,8 +44,8 @@ func newUserCreate() *cobra.Command {
 	var f userFlags
 	cmd := &cobra.Command{
 		Use: "create NAME", Short: "Create a user", Args: oneArg("user name"),
-		Long: `Create a user who logs in with a password. The terminal asks for it, unless a file
-has it; - is the input.
+		Long: `Create a user that authenticates with a password. The command prompts for the password
+unless --password-file is given. The file's only line is used unchanged.
 
 --json prints an object with user and mechanisms.`,
 		Example: `  chronik user create alice
@@ -60,7 +60,8 @@ func newUserPasswd() *cobra.Command {
 	var f userFlags
 	cmd := &cobra.Command{
 		Use: "passwd NAME", Short: "Change a user's password", Args: oneArg("user name"),
-		Long: `Change the password of a user. Who is logged in stays it.
+		Long: `Change a user's password. Open connections stay authenticated; to close them, delete
+the user and create it again.
 
 --json prints an object with user and mechanisms.`,
 		Example: "  chronik user passwd alice",
@@ -73,9 +74,9 @@ func newUserPasswd() *cobra.Command {
 func (f *userFlags) addPassword(cmd *cobra.Command) {
 	f.add(cmd, "print the user as JSON")
 	fl := cmd.Flags()
-	fl.StringVar(&f.file, "password-file", "", "`file` with the user's password (default: the terminal asks)")
+	fl.StringVar(&f.file, "password-file", "", "`file` with the user's password, or - for standard input (default: prompt)")
 	fl.StringSliceVar(&f.mechanisms, "mechanism", nil, "SCRAM-SHA-256 or SCRAM-SHA-512 (default: both, or for passwd those that the user has)")
-	fl.IntVar(&f.iterations, "iterations", scram.MinIterations, "how often the password is hashed")
+	fl.IntVar(&f.iterations, "iterations", scram.MinIterations, "PBKDF2 iterations for hashing the password, 4096 to 16384")
 }
 
 // userInfo is a user in JSON output.
@@ -84,7 +85,7 @@ type userInfo struct {
 	Mechanisms []string `json:"mechanisms"`
 }
 
-// set gives a user a password. exists tells if there has to be one, or must not be.
+// set sets a user's password. exists is whether the user must exist or must not.
 func (f *userFlags) set(cmd *cobra.Command, user string, exists bool) error {
 	if f.iterations < scram.MinIterations || f.iterations > scram.MaxIterations {
 		return usagef("--iterations must be between %d and %d", scram.MinIterations, scram.MaxIterations)
@@ -95,7 +96,7 @@ func (f *userFlags) set(cmd *cobra.Command, user string, exists bool) error {
 			return usagef("--mechanism %q is neither SCRAM-SHA-256 nor SCRAM-SHA-512", name)
 		}
 	}
-	// Before the time that a broker has begins to run.
+	// Prompt before the request timeout starts.
 	password, err := f.newPassword(cmd, user)
 	if err != nil {
 		return err
@@ -106,7 +107,7 @@ func (f *userFlags) set(cmd *cobra.Command, user string, exists bool) error {
 		case err != nil:
 			return err
 		case len(there) == 0 && exists:
-			return fmt.Errorf("there is no user %q; 'chronik user create' makes one", user)
+			return fmt.Errorf("there is no user %q; create it with 'chronik user create'", user)
 		case len(there) > 0 && !exists:
 			return fmt.Errorf("user %q exists; 'chronik user passwd' changes the password", user)
 		}
@@ -122,6 +123,9 @@ func (f *userFlags) set(cmd *cobra.Command, user string, exists bool) error {
 				return err
 			}
 		}
+		if exists {
+			warnOfOldPassword(cmd, &there[0], info.Mechanisms)
+		}
 		if f.json {
 			return printJSON(cmd.OutOrStdout(), info)
 		}
@@ -134,6 +138,15 @@ func (f *userFlags) set(cmd *cobra.Command, user string, exists bool) error {
 	})
 }
 
+// warnOfOldPassword names the user's mechanisms for which the password was not changed.
+func warnOfOldPassword(cmd *cobra.Command, u *userInfo, changed []string) {
+	for _, name := range u.Mechanisms {
+		if !slices.Contains(changed, name) {
+			text.Fprintf(cmd.ErrOrStderr(), "warning: the old password of %s still works with %s; omit --mechanism to change both\n", u.User, name)
+		}
+	}
+}
+
 func (f *userFlags) newPassword(cmd *cobra.Command, user string) (string, error) {
 	if f.file != "" {
 		return readSecret(f.file, cmd.InOrStdin())
@@ -142,7 +155,7 @@ func (f *userFlags) newPassword(cmd *cobra.Command, user string) (string, error)
 	if err != nil {
 		return "", usagef("no password: %w; give it in --password-file", err)
 	}
-	again, err := askSecret("The same again")
+	again, err := askSecret("Repeat the password")
 	if err == nil && again != password {
 		err = errors.New("the two passwords differ")
 	}
@@ -172,7 +185,7 @@ func setPassword(ctx context.Context, a *kadm.Client, user string, m scram.Mecha
 	return userError(user, res, err)
 }
 
-// userError returns what a broker said about a user.
+// userError returns the broker's error for a user.
 func userError(user string, all kadm.AlteredUserSCRAMs, err error) error {
 	if err != nil {
 		return kafkaError(err, "")
@@ -183,7 +196,7 @@ func userError(user string, all kadm.AlteredUserSCRAMs, err error) error {
 	return nil
 }
 
-// usersOf returns the users of these names that there are, all without names.
+// usersOf returns those of the named users that exist, or all users if no name is given.
 func usersOf(ctx context.Context, a *kadm.Client, names ...string) ([]userInfo, error) {
 	all, err := reach(ctx, func() (kadm.DescribedUserSCRAMs, error) { return a.DescribeUserSCRAMs(ctx, names...) })
 	if err != nil {
@@ -245,9 +258,9 @@ type userDeleteFlags struct {
 func newUserDelete() *cobra.Command {
 	var f userDeleteFlags
 	cmd := &cobra.Command{
-		Use: "delete NAME...", Short: "Delete users, whose connections end", Aliases: []string{"rm"}, Args: args(cobra.MinimumNArgs(1)),
-		Long: `Delete users. A chronik cluster ends their connections within a second or two. On a
-terminal it asks first; elsewhere it needs --yes.
+		Use: "delete NAME...", Short: "Delete users and close their connections", Aliases: []string{"rm"}, Args: args(cobra.MinimumNArgs(1)),
+		Long: `Delete users. A Chronik cluster closes their connections within two seconds. The
+command asks for confirmation on a terminal, and requires --yes otherwise.
 
 --json prints an object with deleted, an array of names.`,
 		Example: "  chronik user delete alice\n  chronik user delete alice bob --yes",

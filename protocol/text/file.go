@@ -50,16 +50,21 @@ func (r *reader) begin() io.Reader {
 	return r.in
 }
 
-// Decode returns a text file's content as UTF-8 with line feeds, however it was saved. Blanks
-// that do not break a line, as they come with text from web pages, are blanks.
+// Decode returns a text file's content as UTF-8 with line feeds, however it was saved. No-break
+// spaces, which come with text copied from web pages, become spaces.
 func Decode(raw []byte) ([]byte, error) {
+	out, err := DecodeVerbatim(raw)
+	return bytes.ReplaceAll(out, []byte("\u00a0"), []byte(" ")), err
+}
+
+// DecodeVerbatim is like [Decode] but changes no character within a line. Use it for secrets.
+func DecodeVerbatim(raw []byte) ([]byte, error) {
 	out, err := io.ReadAll(NewReader(bytes.NewReader(raw)))
 	if err != nil {
 		return nil, err
 	}
 	out = bytes.ReplaceAll(out, []byte("\r\n"), []byte("\n"))
 	out = bytes.ReplaceAll(out, []byte("\r"), []byte("\n"))
-	out = bytes.ReplaceAll(out, []byte("\u00a0"), []byte(" "))
 	number := 0
 	for line := range bytes.Lines(out) {
 		number++

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -65,11 +66,11 @@ func ReadFile(path string) (Settings, error) {
 	if err != nil {
 		return nil, err
 	}
-	if raw, err = text.Decode(raw); err != nil {
+	if raw, err = text.DecodeVerbatim(raw); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	all, err := loader.LoadBytes(raw)
+	all, err := loader.LoadBytes(plainSpaces(raw))
 	if err != nil {
 		return nil, fmt.Errorf("%s is no properties file with a line KEY=VALUE for each setting", path) // the error may quote a secret
 	}
@@ -88,6 +89,23 @@ func ReadFile(path string) (Settings, error) {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return s, nil
+}
+
+// passwordOrSpace matches a no-break space, or the setting of a password or other secret with its
+// value as group 1: in quotes as in sasl.jaas.config, or else up to the end of the line.
+var passwordOrSpace = regexp.MustCompile(`(?:password|[sS]ecret)[ \t\x{a0}]*[=: \t\x{a0}][ \t\x{a0}]*("(?:[^"\\\n]|\\.)*"|.*)|\x{a0}`)
+
+// plainSpaces replaces no-break spaces, which come with text copied from web pages, by spaces.
+// Those in passwords stay.
+func plainSpaces(raw []byte) []byte {
+	return passwordOrSpace.ReplaceAllFunc(raw, func(match []byte) []byte {
+		from, to := len(match), len(match)
+		if at := passwordOrSpace.FindSubmatchIndex(match); at[2] >= 0 {
+			from, to = at[2], at[3]
+		}
+		plain := func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("\u00a0"), []byte(" ")) }
+		return slices.Concat(plain(match[:from]), match[from:to], plain(match[to:]))
+	})
 }
 
 // ProfilePath returns where the settings of a profile are.

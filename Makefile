@@ -15,7 +15,7 @@ PREFIX         ?=
 PLATFORMS      ?=
 
 .DEFAULT_GOAL := help
-.PHONY: help build install release run test test-all sim planted race lint fmt generate check-generated fuzz-smoke cover bench bench-gate bench-peers footprint chaos-smoke chaos chaos-planted stability neighbours soak clients ci clean
+.PHONY: help build install release run test test-all sim planted race lint fmt generate check-generated fuzz-smoke cover bench bench-gate bench-login bench-peers footprint chaos-smoke chaos chaos-planted stability neighbours soak clients ci clean
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  %-16s %s\n", $$1, $$2}'
@@ -79,6 +79,9 @@ bench: build ## measure a broker started for it; ARGS adds flags, SERVER names a
 
 bench-gate: ## compare allocations and instructions of the hot path with commit BASE; ALLOW names what may get dearer
 	go run ./bench/gate -base '$(BASE)' -allow '$(ALLOW)' $(ARGS)
+
+bench-login: ## measure a correct first authentication while 1,000 clients retry wrong passwords; fails at 2 s
+	go test ./actors/serve/login -run '^$$' -bench FirstLoginUnderFlood -benchtime 60x $(ARGS)
 
 bench-peers: ## measure Chronik, Apache Kafka and NATS JetStream in turn; ARGS adds flags, such as -rounds 5
 	go run ./bench/peers $(ARGS)

@@ -33,7 +33,8 @@ type Network struct {
 	callIDs atomic.Uint64
 	gens    atomic.Uint64 // of dials, over all peers
 
-	state registry
+	state         registry
+	authenticated authenticated
 }
 
 // registry is what a network knows of its peers and accepted connections.

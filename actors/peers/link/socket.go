@@ -52,7 +52,9 @@ func (c *socket) close() {
 }
 
 func (c *socket) start(e end) {
+	c.n.track(c)
 	c.n.wg.Go(func() {
+		defer c.n.untrack(c)
 		err := c.read(e)
 		e.closed(err)
 		c.close()

@@ -53,21 +53,21 @@ func (a *audited) next(request string) (e audit.Event) {
 	return e
 }
 
-// Goal: whatever is refused for want of a right is in the audit log, with the code that the client
-// got. Method: a request of each API, by who may do nothing.
+// Goal: each denial is in the audit log, with the error that the client received. Method: a client
+// without permissions sends a request of each API.
 func TestAuditHasEveryRefusal(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	a := startAudited(t)
 	id := a.topic("name")
 	a.next("CreateTopics")
-	for _, c := range guardedRequests() {
+	for n, c := range guardedRequests() {
 		if c.refused == nil {
 			continue
 		}
 		i := slices.IndexFunc(handlers.Table(), func(a handlers.API) bool { return a.Key == c.api })
 		version := max(handlers.Table()[i].Min, c.min)
-		req := c.make(version, "name", id)
+		req := c.make(version, fmt.Sprint("name", n), id) // a repeated denial would be aggregated
 		req.SetVersion(version)
 		require.NoError(t, a.anon.nc.SetDeadline(time.Now().Add(patience)))
 		ask[kmsg.Response](a.anon, req)

@@ -82,7 +82,7 @@ func (b *Broker) openAudit() (err error) {
 	if b.cfg.AuditLog == "" {
 		return nil
 	}
-	if b.audit, err = audit.Open(b.cfg.AuditLog, b.log, b.registry); err != nil {
+	if b.audit, err = audit.Open(audit.Options{Path: b.cfg.AuditLog, Logger: b.log, Registerer: b.registry}); err != nil {
 		return fmt.Errorf("audit-log: %w", err)
 	}
 	return nil

@@ -44,7 +44,7 @@ func (l *Log) Authenticated(a Authentication) {
 	if l == nil {
 		return
 	}
-	e := Event{User: a.Principal, From: a.From, Request: string(a.Via), Mechanism: a.Mechanism, Result: OK}
+	e := Event{User: a.Principal, From: a.From, Request: string(a.Via), Mechanism: a.Mechanism, Result: OK, Kind: KindAuthentication}
 	if a.Err != nil {
 		e.User, e.Claimed, e.What, e.Result = "", a.Principal, []string{a.Err.Error()}, authenticationFailed
 		if a.Via == ViaSASL {

@@ -1,3 +1,8 @@
-// Package audit writes down who was refused and who changed something: a line of JSON for each
-// such request. It never holds up the node: what its queue has no room for is counted, and lost.
+// Package audit writes a node's audit log: one line of JSON for each change, authentication and
+// denied request.
+//
+// Callers never wait for the file. Changes have a queue budget of their own and are fsynced.
+// Everything that a client without permissions can cause is aggregated in bounded memory
+// (aggregate.go) and is removed first by the size bound (rotate.go). Whatever is missing from the
+// log is marked in it by a gap record.
 package audit

@@ -1,8 +1,9 @@
 package audit
 
 import (
-	"reflect"
+	"encoding/binary"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,101 +13,196 @@ import (
 	"chronik/protocol"
 )
 
-// changing are the requests that change more than records and what their consumers have read.
-var changing = []protocol.APIKey{
-	protocol.CreateTopics, protocol.DeleteTopics, protocol.DeleteRecords, protocol.CreatePartitions, protocol.CreateAcls, protocol.DeleteAcls,
-	protocol.AlterConfigs, protocol.IncrementalAlterConfigs, protocol.DeleteGroups, protocol.OffsetDelete, protocol.ElectLeaders,
-	protocol.AlterPartitionReassignments, protocol.AlterUserScramCredentials, protocol.UnregisterBroker, protocol.WriteTxnMarkers,
-}
+// Coverage says what the log records of an API, apart from denials.
+type Coverage int
 
-// refusalOf has the code that tells a client that it may not, by the type of the resource.
+// The coverages.
+const (
+	// Undeclared is the coverage of an API that is missing from the table. A test rejects that.
+	Undeclared Coverage = iota
+	// OnlyDenials is for APIs that read, or that write records and keep consumer groups running.
+	OnlyDenials
+	// AllChanges records each item of each request.
+	AllChanges
+	// SomeRequests records the requests that details.go selects.
+	SomeRequests
+	// CreatedTopics is for APIs whose handlers call [Log.AutoCreated].
+	CreatedTopics
+)
+
+var coverage = func() map[protocol.APIKey]Coverage {
+	all := make(map[protocol.APIKey]Coverage)
+	for c, apis := range map[Coverage][]protocol.APIKey{
+		AllChanges: {
+			protocol.CreateTopics, protocol.DeleteTopics, protocol.DeleteRecords, protocol.CreatePartitions, protocol.CreateAcls, protocol.DeleteAcls,
+			protocol.AlterConfigs, protocol.IncrementalAlterConfigs, protocol.DeleteGroups, protocol.OffsetDelete, protocol.ElectLeaders,
+			protocol.AlterPartitionReassignments, protocol.AlterUserScramCredentials, protocol.UnregisterBroker, protocol.WriteTxnMarkers,
+		},
+		SomeRequests:  {protocol.OffsetCommit, protocol.LeaveGroup, protocol.InitProducerId, protocol.EndTxn, protocol.DescribeUserScramCredentials},
+		CreatedTopics: {protocol.Metadata, protocol.FindCoordinator},
+		OnlyDenials: {
+			protocol.Produce, protocol.Fetch, protocol.ListOffsets, protocol.OffsetFetch, protocol.JoinGroup, protocol.Heartbeat, protocol.SyncGroup,
+			protocol.DescribeGroups, protocol.ListGroups, protocol.SaslHandshake, protocol.SaslAuthenticate, protocol.ApiVersions,
+			protocol.OffsetForLeaderEpoch, protocol.AddPartitionsToTxn, protocol.AddOffsetsToTxn, protocol.TxnOffsetCommit, protocol.DescribeAcls,
+			protocol.DescribeConfigs, protocol.DescribeLogDirs, protocol.ListPartitionReassignments, protocol.DescribeClientQuotas,
+			protocol.DescribeQuorum, protocol.DescribeCluster, protocol.DescribeProducers, protocol.DescribeTransactions, protocol.ListTransactions,
+			protocol.DescribeTopicPartitions,
+		},
+	} {
+		for _, api := range apis {
+			all[api] = c
+		}
+	}
+	return all
+}()
+
+// CoverageOf returns what the log records of an API.
+func CoverageOf(api protocol.APIKey) Coverage { return coverage[api] }
+
+// refusalOf holds the authorization error of each resource type.
 var refusalOf = map[kmsg.ACLResourceType]*kerr.Error{
 	kmsg.ACLResourceTypeTopic: kerr.TopicAuthorizationFailed, kmsg.ACLResourceTypeGroup: kerr.GroupAuthorizationFailed,
 	kmsg.ACLResourceTypeCluster: kerr.ClusterAuthorizationFailed, kmsg.ACLResourceTypeTransactionalId: kerr.TransactionalIDAuthorizationFailed,
 }
 
-// Refused notes the right that a Kafka client lacks for a request, in the words of the rule that
-// would give it. Requests that change something have their line when they are answered.
-func (l *Log) Refused(c *conn.Conn, api protocol.APIKey, op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) {
-	if l == nil || slices.Contains(changing, api) {
-		return
+// outcomeOf returns what an error code says about a change. A timeout, a lost leader or a storage
+// error can follow a proposal that is committed nevertheless.
+func outcomeOf(code int16) (result string, outcome Outcome) {
+	if code == 0 {
+		return OK, Done
 	}
-	right := authz.OperationText(op) + " " + authz.ResourceText(kind, kmsg.ACLResourcePatternTypeLiteral, name)
-	l.Note(Event{User: c.User(), From: c.RemoteAddr().String(), Request: api.String(), What: []string{right}, Result: refusalOf[kind].Message})
+	switch e := kerr.TypedErrorForCode(code); e {
+	case kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed:
+		return e.Message, Denied
+	case kerr.RequestTimedOut, kerr.UnknownServerError, kerr.NotLeaderForPartition, kerr.NotCoordinator, kerr.CoordinatorNotAvailable,
+		kerr.KafkaStorageError, kerr.NotEnoughReplicasAfterAppend, kerr.PreferredLeaderNotAvailable, kerr.ConcurrentTransactions:
+		return e.Message, Unknown
+	default:
+		return e.Message, Failed
+	}
 }
 
-// Answered notes the answer to a Kafka client that has asked for a change.
-func (l *Log) Answered(r *conn.Request, resp kmsg.Response) {
-	if l == nil || !slices.Contains(changing, r.Header.Key) && !tellsKeys(resp) {
+func eventOf(c *conn.Conn, api protocol.APIKey) Event {
+	return Event{User: c.User(), From: c.RemoteAddr().String(), Request: api.String()}
+}
+
+// Refused records the permission that a Kafka client lacks, written like the ACL that would grant
+// it. Requests for changes are recorded with their response instead.
+func (l *Log) Refused(c *conn.Conn, api protocol.APIKey, op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) {
+	if l == nil || coverage[api] == AllChanges {
 		return
 	}
-	var o outcome
-	o.look(reflect.ValueOf(resp).Elem())
-	e := Event{User: r.Conn.User(), From: r.Conn.RemoteAddr().String(), Request: r.Header.Key.String(), What: o.names, Result: OK}
-	if o.code != 0 {
-		e.Result = kerr.TypedErrorForCode(o.code).Message
-	}
-	if req, err := protocol.DecodeRequest(r.Header.Key, r.Header.Version, r.Body); err == nil {
-		if details := detailsOf(req, resp); len(details) > 0 {
-			e.What = details
-		}
-		e.Trial = onlyValidates(req)
-	}
+	e := eventOf(c, api)
+	e.What = []string{authz.OperationText(op) + " " + authz.ResourceText(kind, kmsg.ACLResourcePatternTypeLiteral, name)}
+	e.Result, e.Kind = refusalOf[kind].Message, KindDenial
 	l.Note(e)
 }
 
-func onlyValidates(req kmsg.Request) bool {
-	f := reflect.ValueOf(req).Elem().FieldByName("ValidateOnly")
-	return f.IsValid() && f.Bool()
+// AutoCreated records the attempt to create a topic because a client asked for it. err is nil if
+// the topic was created.
+func (l *Log) AutoCreated(r *conn.Request, topic string, err *kerr.Error) {
+	if l == nil || err == kerr.TopicAlreadyExists { //nolint:errorlint // the codes are singletons
+		return
+	}
+	created := item{text: "create topic " + topic}
+	if err != nil {
+		created.code = err.Code
+	}
+	l.noteItems(eventOf(r.Conn, r.Header.Key), []item{created})
 }
 
-// tellsKeys tells if a client was given what the cluster keeps of passwords.
-func tellsKeys(resp kmsg.Response) bool {
-	users, ok := resp.(*kmsg.DescribeUserSCRAMCredentialsResponse)
-	return ok && users.UnknownTags.Len() > 0
+// Answered records the response to a Kafka request that changes something.
+func (l *Log) Answered(r *conn.Request, resp kmsg.Response) {
+	if l == nil {
+		return
+	}
+	api := r.Header.Key
+	if c := coverage[api]; c != AllChanges && c != SomeRequests || api == protocol.OffsetCommit && isMemberCommit(r.Header.Version, r.Body) {
+		return
+	}
+	// Handlers modify the request that they were given, so it is decoded again.
+	req, err := protocol.DecodeRequest(api, r.Header.Version, r.Body)
+	if err != nil {
+		l.noteOverdue(r)
+		return
+	}
+	d := details{topicName: l.opts.TopicName}
+	d.describe(req, resp)
+	if coverage[api] == SomeRequests { // Refused has recorded the denials
+		d.items = slices.DeleteFunc(d.items, func(i item) bool {
+			_, outcome := outcomeOf(i.code)
+			return outcome == Denied
+		})
+	}
+	if len(d.items) == 0 {
+		return
+	}
+	e := eventOf(r.Conn, api)
+	e.Trial = d.trial
+	if q, ok := req.(*kmsg.OffsetCommitRequest); ok && slices.ContainsFunc(d.items, item.tookEffect) {
+		l.mu.Lock()
+		d.routine = l.committers.repeated(committer{e.From, cut(q.Group, textMax)}, time.Now())
+		l.mu.Unlock()
+	}
+	if d.routine {
+		e.Kind = KindClient
+	}
+	l.noteItems(e, d.items)
 }
 
-// outcome is what a response says.
-type outcome struct {
-	code    int16 // the first that is an error, or rather a refusal
-	refused bool
-	names   []string
+// noteOverdue records a request that was answered in place of an unresponsive coordinator. Its
+// body is not available. If the coordinator responds later, the items get their own records.
+func (l *Log) noteOverdue(r *conn.Request) {
+	e := eventOf(r.Conn, r.Header.Key)
+	if coverage[r.Header.Key] != AllChanges {
+		e.Kind = KindClient
+	}
+	l.noteItems(e, []item{{wholeRequest, kerr.CoordinatorNotAvailable.Code}})
 }
 
-// namesMax bounds the names in an event.
-const namesMax = 100
+// isMemberCommit reports whether an OffsetCommit request names a generation. It reads only the
+// first two fields, so that the commits of consumer groups cost no allocation.
+func isMemberCommit(version int16, body []byte) bool {
+	const flexibleFrom = 8
+	var length uint64 // of the group's name
+	var n int
+	if version >= flexibleFrom {
+		length, n = binary.Uvarint(body)
+		length--
+	} else if len(body) >= 2 {
+		length, n = uint64(binary.BigEndian.Uint16(body)), 2
+	}
+	if n <= 0 || length >= uint64(len(body[n:])) {
+		return false
+	}
+	return body[n:][length]&0x80 == 0 // the sign of the generation
+}
 
-// naming are the fields of responses that name what a request was about.
-var naming = []string{"Topic", "Group", "User", "ResourceName", "TransactionalID"}
+// itemsMax bounds the items of one record. A request with more has several records.
+const itemsMax = 100
 
-func (o *outcome) look(v reflect.Value) {
-	for i := range v.NumField() {
-		field, name := v.Field(i), v.Type().Field(i).Name
-		if field.Kind() == reflect.Pointer && !field.IsNil() {
-			field = field.Elem()
+// noteItems records the items of a request, grouped by their result.
+func (l *Log) noteItems(base Event, items []item) {
+	var codes []int16
+	texts := make(map[int16][]string)
+	for _, i := range items {
+		if texts[i.code] == nil {
+			codes = append(codes, i.code)
 		}
+		texts[i.code] = append(texts[i.code], i.text)
+	}
+	for _, code := range codes {
+		e := base
+		e.Result, e.Outcome = outcomeOf(code)
 		switch {
-		case name == "ErrorCode" && field.Kind() == reflect.Int16:
-			o.add(int16(field.Int())) //nolint:gosec // it is one
-		case field.Kind() == reflect.String && slices.Contains(naming, name):
-			if s := field.String(); len(o.names) < namesMax && !slices.Contains(o.names, s) {
-				o.names = append(o.names, s)
-			}
-		case field.Kind() == reflect.Slice && field.Type().Elem().Kind() == reflect.Struct:
-			for k := range field.Len() {
-				o.look(field.Index(k))
-			}
+		case e.Trial:
+			e.Kind = KindRejected
+		case e.Kind == "":
+			e.Kind = kindOfChange(e.Outcome)
+		}
+		for what := range slices.Chunk(texts[code], itemsMax) {
+			e.What = what
+			l.Note(e)
 		}
 	}
-}
-
-func (o *outcome) add(code int16) {
-	refused := false
-	for _, e := range refusalOf {
-		refused = refused || e.Code == code
-	}
-	if code != 0 && (o.code == 0 || refused && !o.refused) {
-		o.code = code
-	}
-	o.refused = o.refused || refused
 }

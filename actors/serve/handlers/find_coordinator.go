@@ -88,7 +88,7 @@ func (h *Handler) coordinators(r *conn.Request, q *kmsg.FindCoordinatorRequest, 
 	ctx, cancel := within(r, 0)
 	defer cancel()
 	for _, key := range keys {
-		resp.Coordinators = append(resp.Coordinators, h.coordinatorOf(ctx, r.Conn.Listener(), key, q.CoordinatorType))
+		resp.Coordinators = append(resp.Coordinators, h.coordinatorOf(ctx, r, key, q.CoordinatorType))
 	}
 	for _, key := range hidden {
 		resp.Coordinators = append(resp.Coordinators, h.hiddenCoordinator(q.CoordinatorType, key))
@@ -104,7 +104,7 @@ func (h *Handler) coordinators(r *conn.Request, q *kmsg.FindCoordinatorRequest, 
 
 // coordinatorOf finds the node that coordinates a group or a transactional id, creating the
 // topic that holds their state if this is the first one.
-func (h *Handler) coordinatorOf(ctx context.Context, listener, key string, kind int8) kmsg.FindCoordinatorResponseCoordinator {
+func (h *Handler) coordinatorOf(ctx context.Context, r *conn.Request, key string, kind int8) kmsg.FindCoordinatorResponseCoordinator {
 	c := kmsg.NewFindCoordinatorResponseCoordinator()
 	c.Key = key
 	if kind == transactionCoordinator && !h.transactional() {
@@ -128,6 +128,7 @@ func (h *Handler) coordinatorOf(ctx context.Context, listener, key string, kind 
 			spec.partitions = TransactionsPartitions
 		}
 		res := h.createTopic(ctx, spec, false)
+		h.opts.Audit.AutoCreated(r, name, res.err)
 		if res.err != nil && res.err != kerr.TopicAlreadyExists {
 			refuseCoordinator(&c, h.count(kerr.CoordinatorNotAvailable), "%s", res.message)
 			return c
@@ -145,6 +146,7 @@ func (h *Handler) coordinatorOf(ctx context.Context, listener, key string, kind 
 		refuseCoordinator(&c, h.count(kerr.CoordinatorNotAvailable), "partition %d of %s has no leader", p.Index, name)
 		return c
 	}
+	listener := r.Conn.Listener()
 	host, port, ok := listenerOf(image.Broker(node), listener)
 	if !ok {
 		refuseCoordinator(&c, h.count(kerr.CoordinatorNotAvailable), "broker %d has no listener %s", node, listener)

@@ -1,0 +1,132 @@
+package audit
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Goal: each API that is declared to have records has a description of its items.
+func TestRecordedAPIsAreDescribed(t *testing.T) {
+	t.Parallel()
+	for api, c := range coverage {
+		req := kmsg.RequestForKey(int16(api))
+		require.Equal(t, c == AllChanges || c == SomeRequests, new(details).describe(req, req.ResponseKind()), "%v", api)
+	}
+}
+
+// Goal: each item is recorded with its own outcome, however many there are. A timeout and an item
+// that the response omits are unknown.
+func TestOutcomePerItem(t *testing.T) {
+	t.Parallel()
+	codes := []int16{0, kerr.TopicAuthorizationFailed.Code, kerr.RequestTimedOut.Code, kerr.TopicAlreadyExists.Code}
+	outcomes := []string{"change done", "rejected denied", "change unknown", "rejected failed"}
+	req, resp := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "omitted"}}}, &kmsg.CreateTopicsResponse{}
+	want := map[string]string{"omitted": "change unknown"}
+	for i := range 1000 {
+		req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{Topic: strconv.Itoa(i)})
+		resp.Topics = append(resp.Topics, kmsg.CreateTopicsResponseTopic{Topic: strconv.Itoa(999 - i), ErrorCode: codes[(999-i)%4]})
+		want[strconv.Itoa(i)] = outcomes[i%4]
+	}
+	var d details
+	d.describe(req, resp)
+	path := tempLog(t)
+	l := open(t, Options{Path: path})
+	l.noteItems(Event{Request: "CreateTopics"}, d.items)
+	l.Close()
+	got := make(map[string]string)
+	for _, e := range matching(t, path, "CreateTopics") {
+		for _, name := range e.What {
+			got[name] += fmt.Sprintf("%s %s", e.Kind, e.Outcome)
+		}
+	}
+	require.Equal(t, want, got)
+}
+
+// Goal: aborts by operators are changes, those by producers are routine, and commits are not recorded.
+func TestAbortedTransactions(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		req  kmsg.Request
+		resp kmsg.Response
+		want string
+	}{
+		{&kmsg.EndTxnRequest{TransactionalID: "x", Commit: true}, &kmsg.EndTxnResponse{}, "[] true"},
+		{&kmsg.EndTxnRequest{TransactionalID: "x"}, &kmsg.EndTxnResponse{}, "[{abort transaction of x 0}] true"},
+		{&kmsg.InitProducerIDRequest{}, &kmsg.InitProducerIDResponse{}, "[] false"},
+		{&kmsg.InitProducerIDRequest{TransactionalID: new("x")}, &kmsg.InitProducerIDResponse{}, "[{fence producers of x 0}] true"},
+		{&kmsg.InitProducerIDRequest{TransactionalID: new("x")}, &kmsg.InitProducerIDResponse{ErrorCode: 51}, "[{abort transaction of x 51}] false"},
+	} {
+		var d details
+		d.describe(c.req, c.resp)
+		require.Equal(t, c.want, fmt.Sprint(d.items, d.routine))
+	}
+}
+
+// Goal: commits of group members are recognized in all versions.
+func TestMemberCommits(t *testing.T) {
+	t.Parallel()
+	req := kmsg.NewPtrOffsetCommitRequest()
+	for req.Version = 2; req.Version <= req.MaxVersion(); req.Version++ {
+		for _, req.Generation = range []int32{-1, 0, 300} {
+			for _, req.Group = range []string{"", "g", string(make([]byte, 300))} {
+				require.Equal(t, req.Generation >= 0, isMemberCommit(req.Version, req.AppendTo(nil)))
+			}
+		}
+	}
+}
+
+func FuzzMemberCommit(f *testing.F) {
+	f.Add(int16(8), []byte{2, 'g', 0, 0, 0, 1})
+	f.Fuzz(func(t *testing.T, version int16, body []byte) {
+		req := kmsg.OffsetCommitRequest{Version: version}
+		if member := isMemberCommit(version, body); version >= 2 && version <= req.MaxVersion() && member && len(body) < 1024 && req.ReadFrom(body) == nil {
+			require.GreaterOrEqual(t, req.Generation, int32(0))
+		}
+	})
+}
+
+// Goal: only a commit that soon follows another on the same connection is routine, in bounded memory.
+func TestCommitters(t *testing.T) {
+	t.Parallel()
+	var c committers
+	now := time.Now()
+	require.False(t, c.repeated(committer{"h:1", "g"}, now))
+	require.True(t, c.repeated(committer{"h:1", "g"}, now.Add(time.Second)))
+	require.False(t, c.repeated(committer{"h:2", "g"}, now))
+	require.False(t, c.repeated(committer{"h:1", "other"}, now))
+	require.False(t, c.repeated(committer{"h:1", "g"}, now.Add(time.Hour)))
+	for i := range 3 * committersMax {
+		c.repeated(committer{"h:3", strconv.Itoa(i)}, now)
+	}
+	require.LessOrEqual(t, len(c.current)+len(c.previous), 2*committersMax)
+}
+
+// Goal: requests to the admin API have their true outcome, and an unverified name is never the user.
+func TestAdminOutcomes(t *testing.T) {
+	t.Parallel()
+	path := tempLog(t)
+	l := open(t, Options{Path: path})
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/x", http.NoBody)
+	for _, status := range []int{http.StatusOK, http.StatusConflict, http.StatusServiceUnavailable} {
+		l.AdminRequest(r, "bob", status, "{}")
+	}
+	for _, status := range []int{http.StatusForbidden, http.StatusUnauthorized, http.StatusServiceUnavailable} {
+		l.AdminRequest(r, "bob", status, "")
+	}
+	l.Close()
+	var got []string
+	for _, e := range matching(t, path, "POST /x") {
+		got = append(got, fmt.Sprintf("%s/%s %s %s", e.User, e.Claimed, e.Kind, e.Outcome))
+	}
+	require.Equal(t, []string{
+		"bob/ change done", "bob/ rejected failed", "bob/ change unknown", "bob/ rejected denied", "/bob rejected denied", "/bob rejected denied",
+	}, got)
+}

@@ -28,6 +28,7 @@ type accessFlags struct {
 	tls                               bool
 	ca, cert, key                     string
 	user, passwordFile, saslMechanism string
+	tokenFile                         string
 
 	settings access.Settings // once they are read
 	made     *access.Client
@@ -43,12 +44,13 @@ func (f *accessFlags) add(cmd *cobra.Command) {
 	fl.StringVar(&f.key, "tls-key", "", "PEM `file` with its key (default: in --tls-cert)")
 	fl.StringVar(&f.user, "sasl-user", "", "`name` of the user to log in as")
 	fl.StringVar(&f.passwordFile, "sasl-password-file", "", "`file` with the user's password (or CHRONIK_SASL_PASSWORD; default: the terminal asks)")
-	fl.StringVar(&f.saslMechanism, "sasl-mechanism", "", access.DefaultMechanism+", SCRAM-SHA-256 or PLAIN (default "+access.DefaultMechanism+")")
+	fl.StringVar(&f.saslMechanism, "sasl-mechanism", "", access.DefaultMechanism+", SCRAM-SHA-256, PLAIN or OAUTHBEARER (default "+access.DefaultMechanism+")")
+	fl.StringVar(&f.tokenFile, "oauth-token-file", "", "`file` with an OAuth access token, reread for each authentication (or CHRONIK_OAUTH_TOKEN_FILE, or the token in CHRONIK_OAUTH_TOKEN)")
 }
 
 // given tells if the command line has one of these flags.
 func (f *accessFlags) given() bool {
-	return f.tls || f.config+f.profile+f.ca+f.cert+f.key+f.user+f.passwordFile+f.saslMechanism != ""
+	return f.tls || f.config+f.profile+f.ca+f.cert+f.key+f.user+f.passwordFile+f.saslMechanism+f.tokenFile != ""
 }
 
 // client returns what makes the command's connections.
@@ -73,11 +75,18 @@ func (f *accessFlags) refusal(err error) string {
 		authority x509.UnknownAuthorityError
 		name      x509.HostnameError
 		alert     *net.OpError
+		noToken   *access.TokenError
 		hungUp    *kgo.ErrFirstReadEOF
 		c         = f.made
 	)
 	switch {
 	case c == nil:
+	case errors.As(err, &noToken):
+		return noToken.Error()
+	case c.UsesToken() && errors.Is(err, kerr.SaslAuthenticationFailed):
+		return "it rejected the token; check the token's expiry, issuer and audience, or see the broker's log for the reason"
+	case c.UsesToken() && errors.Is(err, kerr.UnsupportedSaslMechanism):
+		return "it does not accept tokens; start it with --oauth-jwks, or authenticate with --sasl-user"
 	case errors.As(err, &authority):
 		return "nobody whom this machine trusts vouches for its certificate; name who does with --tls-ca"
 	case errors.As(err, &name):
@@ -90,6 +99,8 @@ func (f *accessFlags) refusal(err error) string {
 		return "it does not know this --sasl-mechanism"
 	case c.Encrypts() && (errors.As(err, &hungUp) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, syscall.ECONNRESET) || errors.As(err, new(tls.RecordHeaderError))):
 		return "it does not answer in an encrypted connection; does it without --tls?"
+	case c.UsesToken() && errors.Is(err, io.EOF):
+		return "it closed the connection during authentication; it may require --tls, or be unable to load the token issuer's keys"
 	case c.LogsIn() && errors.Is(err, io.EOF):
 		return "it hung up while the client logged in; are the user, the password and --sasl-mechanism right, and does it want --tls?"
 	case errors.As(err, &hungUp):
@@ -114,10 +125,28 @@ func (f *accessFlags) read() (access.Settings, error) {
 			s[key] = value
 		}
 	}
+	if err := f.token(s); err != nil {
+		return nil, err
+	}
 	if err := s.Demand(f.tls || f.ca+f.cert+f.key != "", f.user+f.saslMechanism+f.passwordFile != ""); err != nil {
 		return nil, err
 	}
 	return s, f.password(s)
+}
+
+// token selects a token as the credentials. The flag replaces those of a properties file. The
+// environment applies only if there are no others, so that it never changes a command's principal.
+func (f *accessFlags) token(s access.Settings) error {
+	file, token := os.Getenv(envPrefix+"OAUTH_TOKEN_FILE"), os.Getenv(envPrefix+"OAUTH_TOKEN")
+	switch {
+	case f.tokenFile != "" && (f.user+f.passwordFile != "" || f.saslMechanism != "" && !s.WantsToken()):
+		return errors.New("--oauth-token-file cannot be combined with --sasl-user, --sasl-password-file or another --sasl-mechanism")
+	case f.tokenFile != "":
+		return s.UseToken(f.tokenFile, "")
+	case file+token != "" && s.AcceptsToken():
+		return s.UseToken(file, token)
+	}
+	return nil
 }
 
 // readFile reads the file that a flag or a variable names.

@@ -19,7 +19,7 @@ import (
 const envPrefix = "CHRONIK_"
 
 // clientVariables are read by client commands; start ignores them.
-var clientVariables = []string{envPrefix + "BOOTSTRAP", envPrefix + "ADMIN", envPrefix + "ADMIN_PLAINTEXT", envPrefix + "COMMAND_CONFIG", envPrefix + "PROFILE", envPrefix + "SASL_PASSWORD"}
+var clientVariables = []string{envPrefix + "BOOTSTRAP", envPrefix + "ADMIN", envPrefix + "ADMIN_PLAINTEXT", envPrefix + "COMMAND_CONFIG", envPrefix + "PROFILE", envPrefix + "SASL_PASSWORD", envPrefix + "OAUTH_TOKEN", envPrefix + "OAUTH_TOKEN_FILE"}
 
 // origins says where the settings of start come from.
 type origins struct {

@@ -27,8 +27,10 @@ type Client struct {
 	login sasl.Mechanism // nil: none
 
 	user, password string // empty: none
-	shows          bool   // the mechanism sends the password
+	shows          bool   // the user chose a mechanism that sends the password or token
 	http           *http.Client
+
+	token tokenSource // nil unless the mechanism is OAUTHBEARER
 }
 
 // Client returns what makes connections with these settings. Its error is a sentence.
@@ -44,7 +46,12 @@ func (s Settings) Client() (*Client, error) {
 		}
 		c.http = &http.Client{Transport: &http.Transport{TLSClientConfig: c.tls.Clone()}}
 	}
-	if login {
+	switch {
+	case login && s.WantsToken():
+		c.shows = s[tokenImplicit] == ""
+		c.token, err = s.tokenSource()
+		c.login = bearer{source: c.token, loopbackOnly: !encrypted && !c.shows}
+	case login:
 		c.user, c.password, c.shows = s[User], s[Password], isPlain(s[Mechanism])
 		c.login, err = s.login()
 	}
@@ -67,7 +74,7 @@ func (s Settings) login() (sasl.Mechanism, error) {
 	case "PLAIN":
 		return plain.Auth{User: s[User], Pass: s[Password]}.AsMechanism(), nil
 	}
-	return nil, fmt.Errorf("%s %q is not one of SCRAM-SHA-512, SCRAM-SHA-256 and PLAIN", Mechanism, s[Mechanism])
+	return nil, fmt.Errorf("%s %q is not one of SCRAM-SHA-512, SCRAM-SHA-256, PLAIN and OAUTHBEARER", Mechanism, s[Mechanism])
 }
 
 // Options are for a client of franz-go.

@@ -26,7 +26,9 @@ func (c *Client) Do(req *http.Request) (*http.Response, error) {
 	}
 	secure := req.Clone(req.Context())
 	secure.URL.Scheme = "https"
-	c.authenticate(secure)
+	if err := c.authenticate(secure); err != nil {
+		return nil, err
+	}
 	resp, err := send(c.http, secure)
 	if errors.Is(err, http.ErrSchemeMismatch) {
 		return nil, ErrNoTLS
@@ -56,15 +58,25 @@ func (c *Client) doPlaintext(req *http.Request, mayExpose bool) (*http.Response,
 			return nil, err
 		}
 	}
-	c.authenticate(again)
+	if err := c.authenticate(again); err != nil {
+		return nil, err
+	}
 	return send(http.DefaultClient, again)
 }
 
 // authenticate adds the client's credentials, if it has any, to a request.
-func (c *Client) authenticate(req *http.Request) {
-	if c.user != "" {
+func (c *Client) authenticate(req *http.Request) error {
+	switch {
+	case c.token != nil:
+		token, err := c.token(req.Context())
+		if err != nil {
+			return &TokenError{err}
+		}
+		req.Header.Set("Authorization", "Bearer "+token)
+	case c.user != "":
 		req.SetBasicAuth(c.user, c.password)
 	}
+	return nil
 }
 
 // send follows no redirect of a request with TLS or credentials, because it could lead to plain

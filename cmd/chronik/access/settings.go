@@ -50,13 +50,16 @@ var aliases = map[string]string{
 	"ssl.ca.pem":           trustPEM,
 	"ssl.certificate.pem":  chainPEM,
 	"ssl.key.pem":          keyPEM,
+
+	"sasl.oauthbearer.client.id":     clientID,
+	"sasl.oauthbearer.client.secret": clientSecret,
 }
 
 // A backslash at the end of a line joins the next one to it. So the line of a secret could get into
 // one of the values that messages quote.
 var (
-	quoted     = []string{Protocol, Bootstrap, Mechanism, User, TrustFile, CertFile, KeyFile, storeFile}
-	secretLine = regexp.MustCompile(`(sasl|ssl)\.([a-z]+\.)?(password|jaas\.config|key|key\.pem)[\s=:]`)
+	quoted     = []string{Protocol, Bootstrap, Mechanism, User, TrustFile, CertFile, KeyFile, storeFile, tokenURL, endpointCA}
+	secretLine = regexp.MustCompile(`(sasl|ssl)\.([a-z]+\.)?(password|jaas\.config|key|key\.pem)[\s=:]|client\.secret[\s=:]`)
 )
 
 // ReadFile reads a properties file as Java's clients do. What is no business of a
@@ -77,6 +80,9 @@ func ReadFile(path string) (Settings, error) {
 	s := make(Settings, all.Len())
 	for _, key := range all.Keys() {
 		value, _ := all.Get(key)
+		if strings.HasPrefix(key, "\x00") {
+			continue // reserved for settings that do not come from a file
+		}
 		if known, ok := aliases[key]; ok {
 			key = known
 		}
@@ -137,7 +143,13 @@ func Profiles() []string {
 // more than a word.
 var jaasOption = regexp.MustCompile(`([\w.]+)\s*=\s*("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|[^\s;"']+)`)
 
-// readJAAS takes the user and password out of sasl.jaas.config.
+// Java's classes for OAUTHBEARER, without their packages.
+const (
+	oauthModule  = "OAuthBearerLoginModule"
+	oauthHandler = ".OAuthBearerLoginCallbackHandler"
+)
+
+// readJAAS takes the credentials out of sasl.jaas.config.
 func (s Settings) readJAAS() error {
 	entry, ok := s[jaas]
 	delete(s, jaas)
@@ -145,15 +157,19 @@ func (s Settings) readJAAS() error {
 		return nil
 	}
 	module, options, _ := strings.Cut(strings.TrimSpace(entry), " ")
-	switch module[strings.LastIndexByte(module, '.')+1:] {
-	case "PlainLoginModule", "ScramLoginModule":
+	module = module[strings.LastIndexByte(module, '.')+1:]
+	switch module {
+	case "PlainLoginModule", "ScramLoginModule", oauthModule:
 	default:
-		return errors.New(jaas + " has another login module than PlainLoginModule and ScramLoginModule, which are supported")
+		return errors.New(jaas + " has another login module than PlainLoginModule, ScramLoginModule and " + oauthModule + ", which are supported")
 	}
 	for _, option := range jaasOption.FindAllStringSubmatch(options, -1) {
 		value := option[2]
 		if quoted := value[0] == '"' || value[0] == '\''; quoted {
 			value = unescape(value[1 : len(value)-1])
+		}
+		if key := oauthOptions[option[1]]; module == oauthModule && key != "" && s[key] == "" {
+			s[key] = value
 		}
 		switch option[1] {
 		case "username":
@@ -164,7 +180,7 @@ func (s Settings) readJAAS() error {
 			s[tokenSession] = value
 		}
 	}
-	if s[User] == "" || s[Password] == "" {
+	if module != oauthModule && (s[User] == "" || s[Password] == "") {
 		return errors.New(jaas + ` has no username="..." and password="..."`)
 	}
 	return nil
@@ -192,7 +208,8 @@ var unsupported = []string{"config.providers", "sasl.login.class", "sasl.login.c
 // protocol tells if connections are encrypted, and if clients say who they are.
 func (s Settings) protocol() (encrypted, login bool, err error) {
 	for _, key := range unsupported {
-		if s[key] != "" {
+		builtIn := strings.HasPrefix(s[key], "org.apache.kafka.") && strings.HasSuffix(s[key], oauthHandler)
+		if s[key] != "" && !builtIn {
 			return false, false, fmt.Errorf("%s is not supported", key)
 		}
 	}
@@ -231,7 +248,7 @@ func (s Settings) Demand(encrypted, login bool) error {
 // WantsPassword tells if the settings name a user without a password.
 func (s Settings) WantsPassword() bool {
 	_, login, err := s.protocol()
-	return err == nil && login && s[User] != "" && s[Password] == ""
+	return err == nil && login && !s.WantsToken() && s[User] != "" && s[Password] == ""
 }
 
 // off are the values that switch a check off.

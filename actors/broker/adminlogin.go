@@ -49,8 +49,8 @@ func hasPassword(image *metafsm.Image) func(user string) bool {
 	}
 }
 
-// countAdminFailures adds the metric of failed authentications to a. A request without
-// credentials does not count, because browsers begin with one.
+// countAdminFailures adds audit records and the metric of failed authentications to a. A request
+// without credentials does not count, because browsers begin with one.
 func (b *Broker) countAdminFailures(a *admin.Access) {
 	failed := prometheus.NewCounter(prometheus.CounterOpts{
 		Namespace: "chronik", Subsystem: "admin", Name: "failed_logins_total",
@@ -71,8 +71,26 @@ func (b *Broker) countAdminFailures(a *admin.Access) {
 		if errors.Is(err, admin.ErrLogin) && r.Header.Get("Authorization") != "" {
 			failed.Inc()
 		}
+		b.auditAdminLogin(r, user, err)
 		return user, err
 	}
+}
+
+// auditAdminLogin records the authentication of a request that has credentials.
+func (b *Broker) auditAdminLogin(r *http.Request, user string, err error) {
+	a := audit.Authentication{Via: audit.ViaAdmin, Mechanism: audit.Basic, Principal: user, From: r.RemoteAddr, Err: err}
+	switch scheme, _, _ := strings.Cut(r.Header.Get("Authorization"), " "); {
+	case r.TLS != nil && len(r.TLS.VerifiedChains) > 0:
+		a.Mechanism = audit.Certificate
+	case scheme == "":
+		return
+	case strings.EqualFold(scheme, "Bearer"):
+		a.Mechanism = audit.Bearer
+	}
+	if err == admin.ErrLogin { //nolint:errorlint // a wrapped one has its own reason
+		a.Err = errors.New("invalid credentials")
+	}
+	b.audit.Authenticated(a)
 }
 
 // announceAdminAccess logs what clients of the admin API need. Securing a running cluster turns

@@ -42,7 +42,7 @@ type Options struct {
 	Lifetime time.Duration
 	// FailureDelay is how long a failed login waits for its answer at least. 0 means 100 ms.
 	FailureDelay time.Duration
-	// Audit is told of failed logins; nil: nobody is.
+	// Audit receives successful and failed authentications. It may be nil.
 	Audit *audit.Log
 	// Now is the clock; nil is the machine's.
 	Now func() time.Time
@@ -195,7 +195,9 @@ func (g *Gate) shakeHands(s *session, r *conn.Request) error {
 		return g.answerHandshake(r, kerr.IllegalSaslState)
 	}
 	if !slices.Contains(g.opts.Mechanisms, req.Mechanism) {
-		r.Conn.Refuse(fmt.Errorf("mechanism %q is not enabled", req.Mechanism))
+		reason := fmt.Errorf("mechanism %q is not enabled", req.Mechanism)
+		g.record(r, req.Mechanism, s.user, reason)
+		r.Conn.Refuse(reason)
 		return g.answerHandshake(r, kerr.UnsupportedSaslMechanism)
 	}
 	s.stage, s.mechanism, s.exchange, s.bare = proves, req.Mechanism, nil, r.Header.Version == 0
@@ -244,7 +246,9 @@ func (g *Gate) authenticate(s *session, r *conn.Request) error {
 		token = req.SASLAuthBytes
 	}
 	if s.by != "" && s.by != s.mechanism {
-		return &conn.RefusalError{Err: fmt.Errorf("user %s logs in again with another mechanism", s.user)}
+		reason := fmt.Errorf("user %s re-authenticates with another mechanism", s.user)
+		g.record(r, s.mechanism, s.user, reason)
+		return &conn.RefusalError{Err: reason}
 	}
 	r.Conn.ExpectToken(0)
 	if s.rejected != nil {
@@ -259,11 +263,13 @@ func (g *Gate) authenticate(s *session, r *conn.Request) error {
 		return g.rejectToken(s, r, err)
 	}
 	if err != nil {
-		return g.refuse(s, r, fmt.Errorf("login by %s: %w", s.mechanism, err))
+		g.record(r, s.mechanism, s.claimedUser(token), err)
+		return g.fail(s, r, fmt.Errorf("login by %s: %w", s.mechanism, err))
 	}
 	var lifetime time.Duration
 	if user != "" {
 		lifetime = g.admit(s, r.Conn, id)
+		g.record(r, s.mechanism, user, nil)
 	}
 	return answerToken(s, r, answer, lifetime)
 }
@@ -298,13 +304,22 @@ func (g *Gate) admit(s *session, c *conn.Conn, id identity) time.Duration {
 	return lifetime
 }
 
-// refuse answers a failed login after a moment, and ends the connection. A client without
-// requests around its tokens has no answer.
-func (g *Gate) refuse(s *session, r *conn.Request, reason error) error {
-	g.opts.Audit.Note(audit.Event{
-		From: r.Conn.RemoteAddr().String(), Request: protocol.SaslAuthenticate.String(), What: []string{reason.Error()}, Result: kerr.SaslAuthenticationFailed.Message,
-	})
-	return g.fail(s, r, reason)
+// record adds an authentication to the audit log. reason is nil if it succeeded.
+func (g *Gate) record(r *conn.Request, mechanism, user string, reason error) {
+	if g.opts.Audit != nil {
+		g.opts.Audit.Authenticated(audit.Authentication{Via: audit.ViaSASL, Mechanism: mechanism, Principal: user, From: r.Conn.RemoteAddr().String(), Err: reason})
+	}
+}
+
+// claimedUser returns the user name of a failed PLAIN or SCRAM exchange, or "" if it had none.
+func (s *session) claimedUser(token []byte) string {
+	if s.exchange != nil {
+		return s.exchange.User
+	}
+	if parts := bytes.SplitN(token, []byte{0}, 4); s.mechanism == Plain && len(parts) == 3 {
+		return string(parts[1])
+	}
+	return ""
 }
 
 // fail responds with SASL_AUTHENTICATION_FAILED after a delay and closes the connection.

@@ -88,6 +88,9 @@ func (rs Rules) Name(subject string) (string, error) {
 			continue
 		}
 		name := string(r.subject.ExpandString(nil, r.name, subject, match))
+		if name == "" {
+			return "", fmt.Errorf("a principal mapping rule maps the subject %q to an empty name", subject)
+		}
 		if r.letters != nil {
 			name = r.letters(name)
 		}

@@ -125,7 +125,7 @@ func (f *diskFile) Write(p []byte) (int, error) {
 }
 
 func (f *diskFile) Sync() error {
-	if f.disk.syncFails.CompareAndSwap(true, false) {
+	if f.disk.syncFails.Load() {
 		return syscall.EIO
 	}
 	info, err := f.Stat()
@@ -246,7 +246,7 @@ func TestBlockedFile(t *testing.T) {
 // again, and the log marks the failure and the incomplete line.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
-	for space := int64(0); space < 300; space += 23 {
+	for space := int64(0); space < 300; space += 3 {
 		path, d, reg := tempLog(t), newDisk(), prometheus.NewRegistry()
 		l := open(t, Options{Path: path, open: d.open, retryPause: time.Millisecond, Registerer: reg})
 		d.space.Store(space)
@@ -263,7 +263,7 @@ func TestFullDisk(t *testing.T) {
 		require.Equal(t, []string{"0", "1", "2", "3", "4"}, names, "space %d", space)
 		require.Len(t, matching(t, path, gapWriteFailed), 1)
 		_, torn := read(t, path)
-		require.Len(t, matching(t, path, gapTornLine), torn)
+		require.Len(t, matching(t, path, gapTornLine), torn, "space %d", space)
 	}
 }
 
@@ -275,6 +275,9 @@ func TestFailuresLeaveGaps(t *testing.T) {
 	d.syncFails.Store(true)
 	l.Note(change("t"))
 	eventually(t, func() bool { return len(matching(t, path, gapSyncFailed)) == 1 })
+	l.Note(change("later")) // the file stays in use
+	eventually(t, func() bool { return len(matching(t, path, gapSyncFailed)) == 2 })
+	require.Len(t, matching(t, path, "DeleteTopics"), 2)
 	d.hang.Lock()
 	d.space.Store(0)
 	d.hang.Unlock()

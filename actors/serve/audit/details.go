@@ -27,6 +27,8 @@ const wholeRequest = "the whole request"
 type details struct {
 	topicName func(id [16]byte) string
 
+	changes, others allowance
+
 	items   []item
 	trial   bool // the request only validates
 	routine bool // producers and consumers send it in normal operation
@@ -42,8 +44,23 @@ type target struct {
 	id    int64 // a producer
 }
 
+// allowance counts the memory of items, and those that exceeded its limit. Items repeat the names
+// of their topic and group, so they can be far larger than their request.
+type allowance struct{ bytes, dropped int }
+
+// add adds an item, unless the log could not hold it anyway.
 func (d *details) add(code int16, format string, args ...any) {
-	d.items = append(d.items, item{fmt.Sprintf(format, args...), code})
+	const perItem = 16
+	used, limit := &d.changes, queueBytes
+	if _, outcome := outcomeOf(code); d.trial || kindOfChange(outcome) != KindChange {
+		used, limit = &d.others, tableBytes
+	}
+	if used.bytes >= limit {
+		used.dropped++
+		return
+	}
+	text := fmt.Sprintf(format, args...)
+	d.items, used.bytes = append(d.items, item{text, code}), used.bytes+perItem+len(text)
 }
 
 // result stores an error code of the response.

@@ -101,7 +101,7 @@ const (
 
 // normalize fills in defaults and copies the texts, so that no request stays in memory.
 func (e *Event) normalize() {
-	if e.Outcome == "" && e.Kind != KindLog {
+	if e.Outcome == "" && e.Kind != KindLog && e.Kind != KindOmitted {
 		if e.Outcome = Denied; e.Result == OK {
 			e.Outcome = Done
 		}

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"time"
 
@@ -148,6 +149,19 @@ func (l *Log) Answered(r *conn.Request, resp kmsg.Response) {
 		e.Kind = KindClient
 	}
 	l.noteItems(e, d.items)
+	l.noteDroppedItems(e, KindLog, d.changes.dropped)
+	l.noteDroppedItems(e, KindOmitted, d.others.dropped)
+}
+
+// noteDroppedItems records a gap for the items of a request that exceeded its allowance, if any.
+func (l *Log) noteDroppedItems(request Event, kind Kind, items int) {
+	if items == 0 {
+		return
+	}
+	gap := logEvent(Gap, gapDropped, fmt.Sprintf("%d items of a request of %s had no space in memory", items, request.Request))
+	gap.User, gap.From, gap.Kind = request.User, request.From, kind
+	l.Note(gap)
+	l.lost.Inc()
 }
 
 // noteOverdue records a request that was answered in place of an unresponsive coordinator. Its

@@ -50,6 +50,20 @@ func TestOutcomePerItem(t *testing.T) {
 	require.Equal(t, want, got)
 }
 
+// Goal: a small denied request with long names and many partitions takes bounded memory, and takes
+// none from its items that succeeded.
+func TestItemsAreBounded(t *testing.T) {
+	t.Parallel()
+	var d details
+	for range 10_000 {
+		d.add(kerr.GroupAuthorizationFailed.Code, "%1000s", "x")
+	}
+	d.add(0, "done")
+	require.Less(t, len(d.items), 1100)
+	require.Equal(t, 10_001, len(d.items)+d.others.dropped)
+	require.Equal(t, item{text: "done"}, d.items[len(d.items)-1])
+}
+
 // Goal: aborts by operators are changes, those by producers are routine, and commits are not recorded.
 func TestAbortedTransactions(t *testing.T) {
 	t.Parallel()

@@ -163,7 +163,12 @@ func (o *output) flush() bool {
 		o.opts.Logger.Info().Str("file", o.opts.Path).Msg("the audit log can be written again")
 		err = o.writePending()
 	}
-	if err = errors.Join(err, o.sync()); err == nil {
+	if o.sync() != nil && err == nil {
+		// The gap record waits for the next sync, so a file that can never be synced stays in use.
+		err = o.writePending()
+		o.unsynced = time.Time{}
+	}
+	if err == nil {
 		return true
 	}
 	o.errors.Inc()
@@ -243,7 +248,7 @@ func (o *output) writeSome() error {
 		return err
 	}
 	o.size += int64(n)
-	complete, _ := slices.BinarySearch(ends, n+1)
+	complete, _ := slices.BinarySearch(ends, n+2) // a record that lacks only its newline counts
 	for i := range complete {
 		// Gap records of every kind are synced: they may announce a removal.
 		if e := &o.pending[i]; o.unsynced.IsZero() && (!e.Kind.expendable() || e.Request == Gap) {
@@ -251,8 +256,8 @@ func (o *output) writeSome() error {
 		}
 	}
 	o.written.Add(float64(eventsIn(o.pending[:complete])))
-	o.pending, o.torn = o.pending[complete:], false
-	if buf.Bytes()[n-1] != '\n' {
+	o.pending, o.torn = o.pending[complete:], buf.Bytes()[n-1] != '\n'
+	if o.torn && !slices.Contains(ends, n+1) {
 		o.tear()
 	}
 	return err
@@ -268,6 +273,7 @@ func (o *output) sync() error {
 	}
 	err := o.file.Sync()
 	if err != nil {
+		o.errors.Inc()
 		gap := logEvent(Gap, gapSyncFailed, "records may be lost: "+err.Error())
 		gap.Since = since
 		o.pending = append(o.pending, gap)

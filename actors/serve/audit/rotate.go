@@ -61,9 +61,7 @@ func (o *output) rotate() error {
 	if o.unsynced.IsZero() {
 		o.unsynced = time.Now().UTC() // sync expendable records too, so that the file ends with a whole line
 	}
-	if err := o.sync(); err != nil {
-		return err
-	}
+	o.sync() //nolint:errcheck // it queues a gap record
 	files, err := rotatedFiles(o.opts.Path)
 	if err != nil {
 		return err

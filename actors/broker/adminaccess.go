@@ -11,12 +11,14 @@ import (
 	"chronik/actors/health/admin"
 	"chronik/actors/serve/audit"
 	"chronik/actors/serve/certs"
+	"chronik/actors/serve/conn"
 	"chronik/actors/serve/login"
 	"chronik/cluster/authz"
 )
 
 // AdminAccess controls who may use AdminAddr. /ready, /serving and /health are always public.
-// The zero value allows every request.
+// With the zero value, requests need credentials only if the cluster enforces ACLs and User:ANONYMOUS
+// lacks the permission.
 type AdminAccess struct {
 	// Cert and Key are PEM files that enable TLS. They are reloaded when they change.
 	Cert, Key string
@@ -63,10 +65,12 @@ func (b *Broker) adminAccess() (a admin.Access) {
 	if b.certs.admin != nil {
 		a.TLS = b.certs.admin.Config()
 	}
-	if b.cfg.AdminAccess.Login {
-		gate := login.New(login.Options{Image: b.node.Image.Load})
-		a.User = func(r *http.Request) (string, error) { return b.adminUser(gate, r) }
-		a.Allowed = b.adminRights()
+	gate := login.New(login.Options{Image: b.node.Image.Load})
+	a.User = func(r *http.Request) (string, error) { return b.adminUser(gate, r) }
+	a.Allowed = b.adminRights()
+	if !b.cfg.AdminAccess.Login {
+		// The admin API is then treated like a PLAINTEXT listener, but it also accepts credentials.
+		a.Anonymous, a.Open = conn.Anonymous, func() bool { return b.authorizer().ExemptsPlaintext() }
 	}
 	b.countAdminFailures(&a)
 	b.announceAdminAccess()
@@ -96,14 +100,9 @@ func (b *Broker) adminUser(gate *login.Gate, r *http.Request) (string, error) {
 	return logins[0].user, admin.ErrLogin
 }
 
-// adminRights returns what tells if a user may look at the cluster, or change it, by the ACLs of
-// Kafka clients.
+// adminRights returns the check for DESCRIBE, or ALTER, on the cluster.
 func (b *Broker) adminRights() func(user string, r *http.Request, change bool) bool {
-	authorizer, _ := b.cfg.authorizer() // the settings are valid
 	return func(user string, r *http.Request, change bool) bool {
-		if len(b.superUsers()) == 0 {
-			return true
-		}
 		operation := kmsg.ACLOperationDescribe
 		if change {
 			operation = kmsg.ACLOperationAlter
@@ -116,6 +115,6 @@ func (b *Broker) adminRights() func(user string, r *http.Request, change bool) b
 		if image := b.node.Image.Load(); image != nil {
 			rules = image.ACLs()
 		}
-		return authorizer.Allowed(rules, client, kmsg.ACLResourceTypeCluster, authz.ClusterName).Has(operation)
+		return b.authorizer().Allowed(rules, client, kmsg.ACLResourceTypeCluster, authz.ClusterName).Has(operation)
 	}
 }

@@ -47,6 +47,7 @@ type Broker struct {
 	storage storage
 	servers servers
 	certs   certificates
+	policy  policyState
 	audit   *audit.Log // nil without
 	chaos   seams
 	memory  doctor.Memory // see memoryFacts
@@ -155,6 +156,7 @@ func (b *Broker) start(ctx context.Context) (err error) {
 		return err
 	}
 	b.node.System = runtime.NewSystem(runtime.Options{Name: "node", Logger: b.log, Registerer: b.registry, Clock: b.node.Clock, OnGiveUp: b.node.Examiner.ActorGaveUp})
+	b.loadPolicy()
 	b.serveAdmin()
 	if b.cfg.OnAnswering != nil {
 		b.cfg.OnAnswering(b.addrs)
@@ -170,7 +172,9 @@ func (b *Broker) start(ctx context.Context) (err error) {
 	if err := b.node.Start(ctx); err != nil {
 		return err
 	}
-	b.ensureUser(ctx)
+	if err := b.startPolicy(ctx); err != nil {
+		return err
+	}
 	if err := b.openPorts(); err != nil {
 		return err
 	}

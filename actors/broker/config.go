@@ -47,17 +47,17 @@ type Config struct {
 	// AuditLog names a file that gets a line for each request that was refused or that changes
 	// something. Default: none.
 	AuditLog string
-	// FirstUser are the credentials of a user that is made when the cluster has none, so that
-	// somebody can log in. Default: nobody.
+	// FirstUser are the credentials of a user that is created if the cluster has never had one.
+	// Default: none.
 	FirstUser []metafsm.Credential
-	// FirstUserSeed is a secret that all nodes with the same FirstUser have. In a cluster whose
-	// first user was made with it, users who log in need ACLs also without SuperUsers, and the
-	// first one may do everything. Listeners that ask for no login stay as they are.
+	// FirstUserSeed is a secret shared by all nodes with the same FirstUser. A cluster whose first
+	// user was created with it enforces ACLs even without SuperUsers. The first user is then the
+	// super user, and PLAINTEXT listeners are exempt.
 	FirstUserSeed metafsm.Secret
 	// Bundle is what a new node gets that this one has invited. Default: it invites none.
 	Bundle metafsm.Secret
-	// SuperUsers may do everything, such as User:admin. All others then need ACLs. Default:
-	// everybody may do everything.
+	// SuperUsers are principals, such as User:admin, that may do everything. All others then need
+	// ACLs, on every node of the cluster. Default: the cluster's access policy applies unchanged.
 	SuperUsers []string
 	// AllowEveryoneIfNoACLFound lets everybody do everything with resources for which there
 	// is no ACL.
@@ -310,7 +310,7 @@ func (c *Config) Validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	_, err := c.authorizer()
+	_, err := c.accessFlags()
 	errs = append(errs, c.validateClusterTLS(), c.AdminAccess.validate(), c.validateTLS(), c.validateName(), c.validateGroups(), c.validateClusterName(), err)
 	wrong(c.ReplicaSelector != SelectRackAware && c.ReplicaSelector != SelectLeader,
 		"replica-selector %q is neither %s nor %s", c.ReplicaSelector, SelectRackAware, SelectLeader)

@@ -25,7 +25,7 @@ func (b *Broker) serveAdmin() {
 		Ready: x.NotReady, Serving: x.NotServing, Degraded: b.degraded, Health: x.Unhealthy,
 		Gatherer: b.registry, Cluster: x.Cluster, Diagnosis: x.Diagnosis, Overview: x.Overview,
 		Change: b.node.Change, CanStop: b.node.CanStop, Chaos: b.chaosAgent, Topics: b.node.Keeper.Topics, Compare: b.node.Keeper.Compare,
-		Invite: b.invite, Names: b.ownNames(), Access: b.adminAccess(), ConnsMax: adminConnsMax(maxOpenFiles()),
+		Invite: b.invite, Policies: policyPort{b}, Names: b.ownNames(), Access: b.adminAccess(), ConnsMax: adminConnsMax(maxOpenFiles()),
 	}, b.servers.adminLn)
 	b.servers.wg.Go(func() {
 		if err := b.servers.admin.Serve(); err != nil {
@@ -75,11 +75,6 @@ func (b *Broker) serveKafka() {
 	gauge("request_bytes_limit", "Bytes of long requests of one kind that may be in flight.", budget.Capacity)
 	gauge("held_request_bytes", "Bytes of all requests that the node holds, also short ones and those that wait for something.", budget.InUse)
 	gauge("unread_bytes", "Bytes of answers that clients have not taken. When they are too many, connections that take nothing are closed.", budget.Unread)
-	authorizer, _ := b.cfg.authorizer() // the settings are valid
-	var guarded func() bool
-	if len(b.cfg.SuperUsers) == 0 {
-		guarded = b.guardsLogins
-	}
 	h := handlers.New(handlers.Options{
 		Config: handlers.Config{
 			BrokerID: b.node.ID(), MaxLevel: b.cfg.MaxLevel, AutoCreateTopics: !b.cfg.NoAutoCreateTopics,
@@ -87,13 +82,13 @@ func (b *Broker) serveKafka() {
 			Placement: b.node.Placement(), FetchBytesMax: fetchBytesMax,
 			ResponseBytes: b.cfg.MemoryBytes / 8,
 			Rack:          b.cfg.Rack, RackAware: b.cfg.ReplicaSelector == SelectRackAware,
-			DataDir: b.dataDir(), BrokerConfigs: b.brokerConfigs(),
+			DataDir: b.dataDir(), BrokerConfigs: b.brokerConfigs(), PlaintextListeners: b.cfg.plaintextListeners(),
 		},
 		Metadata: metadataPort{b.node.Node}, Partitions: &b.node.Table, Leaders: &b.node.Leaders, Shards: shardsPort{b.node.Node}, Controller: b.node.ControllerID,
 		Settling:     b.node.Settling,
 		DiskUsage:    b.diskUsage,
 		Coordinators: &b.node.Groups, Transactions: &b.node.Txns,
-		Authorizer: authorizer, GuardsLogins: guarded, ProducerIDs: &b.node.Txns.IDs, Now: b.node.Clock.Latest, Audit: b.audit, Logger: b.log, Registerer: b.registry,
+		Authorizer: b.authorizer, ProducerIDs: &b.node.Txns.IDs, Now: b.node.Clock.Latest, Audit: b.audit, Logger: b.log, Registerer: b.registry,
 	})
 	b.servers.handler = h
 	metrics := conn.NewMetrics(b.registry)

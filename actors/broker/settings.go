@@ -19,9 +19,7 @@ func (b *Broker) brokerConfigs() map[string]string {
 	}
 	groups := groupConfig(&b.cfg)
 	groups.EnsureDefaults()
-	superUsers := b.superUsers()
 	out := map[string]string{
-		"allow.everyone.if.no.acl.found":   strconv.FormatBool(b.cfg.AllowEveryoneIfNoACLFound),
 		"advertised.listeners":             strings.Join(advertised, ","),
 		"auto.create.topics.enable":        strconv.FormatBool(!b.cfg.NoAutoCreateTopics),
 		"broker.id":                        number(b.node.ID()),
@@ -43,10 +41,6 @@ func (b *Broker) brokerConfigs() map[string]string {
 		"queued.max.request.bytes":         number(b.cfg.RequestBytes),
 		"replica.selector.class":           b.cfg.ReplicaSelector,
 		"socket.request.max.bytes":         number(b.requestBytesMax()),
-		"super.users":                      strings.Join(superUsers, ";"),
-	}
-	if len(superUsers) > 0 {
-		out["authorizer.class.name"] = kafkasAuthorizer
 	}
 	for name, d := range map[string]time.Duration{
 		"log.cleaner.backoff.ms":          b.cfg.CleanerInterval,

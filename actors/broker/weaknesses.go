@@ -11,5 +11,6 @@ import (
 func (b *Broker) weaknesses() []doctor.Weakness {
 	return slices.Concat(
 		b.cfg.exposures(),
+		b.accessWeaknesses(),
 	)
 }

@@ -1,7 +1,6 @@
 package authz
 
 import (
-	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -10,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Client is who asks for something.
+// Client is the sender of a request.
 type Client struct {
-	User string // without its type; ANONYMOUS if nobody has logged in
+	User string // without its type; ANONYMOUS if it has not authenticated
 	Host netip.Addr
 }
 
@@ -25,36 +24,29 @@ func ClientOf(user string, from net.Addr) Client {
 	return c
 }
 
-// Authorizer is how a node's settings have it apply [Rules]. nil allows everything.
+// Authorizer applies [Rules] under a [Policy]. A nil Authorizer allows everything.
 type Authorizer struct {
-	super []string // users, sorted
-	// open tells that everybody may do everything with resources for which there is no ACL
-	// at all.
-	open bool
+	policy Policy
+	super  []string // user names without their type, sorted
 }
 
-// New returns an authorizer. Super users are principals, such as User:admin, who may do
-// everything. open is Kafka's allow.everyone.if.no.acl.found.
-func New(superUsers []string, open bool) (*Authorizer, error) {
-	a := &Authorizer{open: open}
-	for _, principal := range superUsers {
-		user, ok := strings.CutPrefix(strings.TrimSpace(principal), UserType)
-		if !ok || user == "" {
-			return nil, fmt.Errorf("super user %q is not of the form User:NAME", principal)
-		}
-		a.super = append(a.super, user)
+// New returns an authorizer that enforces ACLs. Super users are principals, such as User:admin.
+// allowIfNoACL is Kafka's allow.everyone.if.no.acl.found.
+func New(superUsers []string, allowIfNoACL bool) (*Authorizer, error) {
+	users, err := SuperUsers(superUsers)
+	if err != nil {
+		return nil, err
 	}
-	slices.Sort(a.super)
-	return a, nil
+	return (&Policy{Enforced: true, SuperUsers: users, AllowIfNoACL: allowIfNoACL}).Authorizer(), nil
 }
 
-// Allowed returns all that a client may do with a resource.
+// Allowed returns the operations that a client may perform on a resource.
 func (a *Authorizer) Allowed(rules *Rules, c Client, kind kmsg.ACLResourceType, name string) Operations {
 	if a == nil || a.isSuper(c) {
 		return everyOperation
 	}
 	v := rules.judge(c, kind, name)
-	if !v.covered && a.open {
+	if !v.covered && a.policy.AllowIfNoACL {
 		return everyOperation
 	}
 	return v.allow &^ v.deny
@@ -65,7 +57,7 @@ func (a *Authorizer) isSuper(c Client) bool {
 	return is
 }
 
-// AllowsAny tells if there may be a resource of a type on which the client may do something:
+// AllowsAny reports whether there may be a resource of a type on which the client may do something:
 // an ACL allows it, and none that denies it covers all that the first one does.
 func (a *Authorizer) AllowsAny(rules *Rules, c Client, op kmsg.ACLOperation, kind kmsg.ACLResourceType) bool {
 	if a.Allowed(rules, c, kind, "hardcode").Has(op) { // any name: of super users, and where there are no ACLs
@@ -82,13 +74,13 @@ func (a *Authorizer) AllowsAny(rules *Rules, c Client, op kmsg.ACLOperation, kin
 	return slices.ContainsFunc(own, allowed)
 }
 
-// concerns tells if an ACL is about a client.
+// concerns reports whether an ACL is about a client.
 func (a *ACL) concerns(c Client) bool {
 	hosts, _ := hostsOf(a.Host)
 	return (a.Principal == UserType+c.User || a.Principal == UserType+Wildcard) && (a.Host == Wildcard || hosts.Contains(c.Host))
 }
 
-// includes tells if an ACL covers all resources that another one does.
+// includes reports whether an ACL covers all resources that another one does.
 func (a *ACL) includes(b *ACL) bool {
 	if a.Pattern == kmsg.ACLResourcePatternTypePrefixed {
 		return strings.HasPrefix(b.Name, a.Name) && (b.Pattern == a.Pattern || b.Name != Wildcard)

@@ -2,12 +2,12 @@
 //
 // An [ACL] allows or denies a principal an operation on resources. [Rules] are
 // all ACLs of a cluster at one moment, which the metadata hold. An [Authorizer]
-// is what a node's settings add: who may do everything, and what holds where
-// there is no ACL. Ask it with the rules of the newest image:
+// applies them under the cluster's [Policy]: its super users, and what holds
+// where there is no ACL. Call it with the rules of the newest image:
 //
 //	authorizer.Allowed(image.ACLs(), client, kmsg.ACLResourceTypeTopic, "orders").Has(kmsg.ACLOperationRead)
 //
-// A nil Authorizer allows everything: the node has none.
+// A nil Authorizer allows everything: ACLs are not enforced.
 //
 // It is pure, and everything in it is immutable and safe for concurrent use.
 // It must never allocate while it decides.

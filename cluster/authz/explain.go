@@ -30,7 +30,7 @@ func (a *Authorizer) Explain(rules *Rules, c Client, op kmsg.ACLOperation, kind 
 	case a.isSuper(c):
 		return Decision{Allowed: true, Reason: SuperUser}
 	}
-	d := Decision{Allowed: a.open, Reason: NotCovered}
+	d := Decision{Allowed: a.policy.AllowIfNoACL, Reason: NotCovered}
 	for _, r := range rules.All() {
 		if r.Type != kind || !r.covers(name) {
 			continue

@@ -54,6 +54,7 @@ func (c *SetBrokerConfig) apply(d *draft) Result {
 		b := *old
 		b.Overrides = after
 		d.putBroker(&b)
+		d.keepSuperUsers()
 	}
 	return Result{BrokerID: c.ID}
 }

@@ -262,6 +262,7 @@ func (c *RemoveBroker) apply(d *draft) Result {
 		}
 	}
 	d.image.brokers = slices.DeleteFunc(slices.Clone(d.image.brokers), func(b *Broker) bool { return b.ID == c.ID })
+	d.keepSuperUsers()
 	return Result{BrokerID: c.ID}
 }
 

@@ -52,6 +52,8 @@ const (
 	KindSetBrokerConfig Kind = 42
 	KindSetCredentials  Kind = 50
 	KindAlterACLs       Kind = 51
+	KindSetAccessPolicy Kind = 56
+	KindSetFirstUser    Kind = 57
 )
 
 // newCommand returns an empty command of a kind, or nil if there is none.
@@ -115,6 +117,10 @@ func newCommand(k Kind) Command {
 		return &SetCredentials{}
 	case KindAlterACLs:
 		return &AlterACLs{}
+	case KindSetAccessPolicy:
+		return &SetAccessPolicy{}
+	case KindSetFirstUser:
+		return &SetFirstUser{}
 	default:
 		return nil
 	}

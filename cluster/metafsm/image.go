@@ -26,6 +26,7 @@ type Image struct {
 	credentials []*Credential // sorted by user and mechanism
 	decoySeed   Secret
 	acls        *authz.Rules // nil: none
+	access      access
 }
 
 // counters are the next ids to give. They only grow.

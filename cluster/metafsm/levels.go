@@ -35,6 +35,7 @@ func (c *SetLevel) apply(d *draft) Result {
 		d.exceedUnknown()
 	}
 	i.level = c.Level
+	d.keepSuperUsers()
 	return Result{}
 }
 

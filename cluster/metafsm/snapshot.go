@@ -131,6 +131,9 @@ func (s *state) fields(x *codec) {
 	if x.level >= aclsLevel {
 		list(x, &s.acls, pointerToACL)
 	}
+	if x.level >= accessLevel {
+		x.record(&i.access)
+	}
 }
 
 // pointerTo makes an element handler for a slice of pointers.

@@ -71,6 +71,9 @@ func (s *settings) print(cmd *cobra.Command, from *origins, chosen map[string]st
 		if source == "" {
 			value, source = cmp.Or(chosen[f.Name], value), "default"
 		}
+		if f.Name == "admin-login" && value != chosen[f.Name] {
+			value, source = chosen[f.Name], "secure" // it cannot be turned off on a secured node
+		}
 		w.AppendRow(table.Row{f.Name, orNone(value), source})
 	})
 	w.Render()
@@ -83,5 +86,9 @@ func chosenByNode(cfg *broker.Config) map[string]string {
 		"data-shards": strconv.Itoa(cfg.DataShardsPerNode), "memory": bytesText(cfg.MemoryBytes), "request-bytes": bytesText(cfg.RequestBytes),
 		"tail-bytes": bytesText(cfg.TailBytes), "retain-log-bytes": bytesText(cfg.RetainLogBytes), "move-bytes-per-second": bytesText(cfg.MoveBytesPerSecond),
 		"snapshot-bytes-per-second": bytesText(cfg.SnapshotBytesPerSecond), "scrub-bytes-per-second": bytesText(cfg.ScrubBytesPerSecond),
+		// A secured node fills these in.
+		"admin-login": strconv.FormatBool(cfg.AdminAccess.Login), "admin-tls-cert": cfg.AdminAccess.Cert, "admin-tls-key": cfg.AdminAccess.Key,
+		"kafka-tls-cert": cfg.KafkaTLS.Cert, "kafka-tls-key": cfg.KafkaTLS.Key, "gossip-keys": cfg.GossipKeys,
+		"cluster-tls-cert": cfg.ClusterTLS.Cert, "cluster-tls-key": cfg.ClusterTLS.Key, "cluster-tls-ca": cfg.ClusterTLS.CA,
 	}
 }

@@ -62,6 +62,9 @@ func typedFlags(flags *pflag.FlagSet) {
 // readerOf returns how a flag's text is read, nil if its type does it. What the help calls a
 // value says what a string is.
 func readerOf(f *pflag.Flag) func(string) (string, error) {
+	if f.Name == "super-users" {
+		return principalList
+	}
 	switch f.Value.Type() {
 	case "bool":
 		return as(text.Bool, strconv.FormatBool)

@@ -20,6 +20,10 @@ type Access struct {
 	// User authenticates a request; nil disables authentication and authorization.
 	// [ErrLogin] results in status 401, any other error in 503.
 	User func(r *http.Request) (string, error)
+	// Open reports whether requests currently need neither credentials nor permissions. It may be nil.
+	Open func() bool
+	// Anonymous is the user of a request without credentials. If it is empty, they are required.
+	Anonymous string
 	// Allowed reports whether a user has DESCRIBE on the cluster, or ALTER if alter is set. If it
 	// is nil, no authenticated user has either.
 	Allowed func(user string, r *http.Request, alter bool) bool
@@ -94,8 +98,11 @@ func (a *Access) authorize(r *http.Request, needed permission) (string, *rejecti
 	if a.TLS != nil && r.TLS == nil {
 		return "", &rejection{http.StatusForbidden, "this admin API requires TLS: use https, or --tls"}
 	}
-	if a.User == nil {
+	if a.isOpen() {
 		return "", nil
+	}
+	if a.Anonymous != "" && r.Header.Get("Authorization") == "" && a.Allowed != nil && a.Allowed(a.Anonymous, r, needed == alter) {
+		return a.Anonymous, nil
 	}
 	user, err := a.User(r)
 	switch {
@@ -109,6 +116,8 @@ func (a *Access) authorize(r *http.Request, needed permission) (string, *rejecti
 	}
 	return user, nil
 }
+
+func (a *Access) isOpen() bool { return a.User == nil || a.Open != nil && a.Open() }
 
 func (a *Access) done(r *http.Request, user string, status int, body string) {
 	if a.Done != nil {

@@ -27,7 +27,7 @@ type hiddenKey struct{}
 func (a *Access) hide(r *http.Request, user string, needed permission) *http.Request {
 	var h Hidden
 	switch {
-	case a.User == nil:
+	case a.isOpen():
 		return r
 	case needed == public:
 		h = func(kmsg.ACLResourceType, string) bool { return true }

@@ -48,6 +48,7 @@ func (h *Handler) alterBrokerConfig(ctx context.Context, validateOnly bool, a *a
 		return refusal(kerr.InvalidRequest, "%q is not the id of a broker.", a.name)
 	}
 	cmd.ID = int32(id)
+	spareAccessFlags(cmd)
 	decision := metafsm.Decide(image, cmd)
 	if decision.Code != 0 || validateOnly {
 		return fromResult(&decision)

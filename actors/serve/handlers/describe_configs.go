@@ -122,7 +122,7 @@ func synonym(name, value string, source kmsg.ConfigSource) kmsg.DescribeConfigsR
 
 // describeBrokerConfig lists this broker's configuration; b is nil before it is registered.
 func (h *Handler) describeBrokerConfig(b *metafsm.Broker, names []string) []kmsg.DescribeConfigsResponseResourceConfig {
-	var out []kmsg.DescribeConfigsResponseResourceConfig
+	out := h.describeExemptListeners(names)
 	for _, k := range topicconfig.BrokerKeys() {
 		if len(names) > 0 && !slices.Contains(names, k.Name) {
 			continue
@@ -131,7 +131,7 @@ func (h *Handler) describeBrokerConfig(b *metafsm.Broker, names []string) []kmsg
 		c.Name, c.ConfigType, c.ReadOnly = k.Name, kmsg.ConfigType(k.Type), !k.Dynamic
 		c.Documentation = new(k.Doc)
 		c.Value, c.Source, c.IsDefault = new(k.Default), kmsg.ConfigSourceDefaultConfig, true
-		if v, ok := h.opts.Config.BrokerConfigs[k.Name]; ok && v != k.Default {
+		if v, ok := h.brokerSetting(k.Name); ok && v != k.Default {
 			c.Value, c.Source, c.IsDefault = new(v), kmsg.ConfigSourceStaticBrokerConfig, false
 		}
 		if b != nil && k.Dynamic {

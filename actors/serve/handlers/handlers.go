@@ -69,6 +69,8 @@ type Config struct {
 	DataDir string
 	// BrokerConfigs are the broker's settings for DescribeConfigs, by name.
 	BrokerConfigs map[string]string
+	// PlaintextListeners are the names of the listeners with the protocol PLAINTEXT.
+	PlaintextListeners []string
 }
 
 // Options configure a [Handler].
@@ -90,11 +92,9 @@ type Options struct {
 	// Transactions is nil where none are served.
 	Transactions Transactions
 	ProducerIDs  ProducerIDs
-	// Authorizer says what clients may do; nil: everything.
-	Authorizer *authz.Authorizer
-	// GuardsLogins tells if the Authorizer counts, then only for clients of listeners that ask
-	// for a login; nil: it always does, for all.
-	GuardsLogins func() bool
+	// Authorizer returns the authorizer of the current access policy. If it is nil or returns nil,
+	// ACLs are not enforced.
+	Authorizer func() *authz.Authorizer
 	// DiskUsage returns the size of the disk that holds the data directory and
 	// what can still be written, in bytes; false if that cannot be told.
 	DiskUsage func() (total, usable int64, ok bool)

@@ -11,8 +11,7 @@ import (
 	"chronik/protocol"
 )
 
-// What clients want to do, and with what. A topic, group or transactional id has a name; the
-// cluster is one.
+// Short names for ACL operations and resource types.
 const (
 	toRead              = kmsg.ACLOperationRead
 	toWrite             = kmsg.ACLOperationWrite
@@ -42,41 +41,55 @@ func (r Right) String() string {
 	return strings.ToLower(strings.ReplaceAll(r.Operation.String()+" "+r.Type.String(), "_", " "))
 }
 
-// rights are what the sender of a request may do, by the ACLs of one moment. Any goroutine may
-// use them. The zero value allows everything.
+// rights are the permissions of a request's sender under one version of the ACLs. They are safe
+// for concurrent use. The zero value allows everything.
 type rights struct {
 	authorizer *authz.Authorizer
 	rules      *authz.Rules
 	client     authz.Client
-	// Who tells of refusals, and of which request.
+	// For logging and auditing denials.
 	h    *Handler
 	conn *conn.Conn
 	api  protocol.APIKey
 }
 
-// hasACLs tells if there are ACLs.
-func (h *Handler) hasACLs() bool {
-	return h.opts.Authorizer != nil && (h.opts.GuardsLogins == nil || h.opts.GuardsLogins())
+// authorizer returns the authorizer of the current policy, or nil if ACLs are not enforced.
+func (h *Handler) authorizer() *authz.Authorizer {
+	if h.opts.Authorizer == nil {
+		return nil
+	}
+	return h.opts.Authorizer()
 }
 
-// guards tells if a client needs rights.
-func (h *Handler) guards(c *conn.Conn) bool {
-	return h.opts.Authorizer != nil && (h.opts.GuardsLogins == nil || c.AsksForLogin() && h.opts.GuardsLogins())
+// authorizerOf returns the authorizer for a connection, or nil if its client needs no ACLs.
+func (h *Handler) authorizerOf(c *conn.Conn) *authz.Authorizer {
+	a := h.authorizer()
+	if a == nil || a.ExemptsPlaintext() && c.IsPlaintext() {
+		return nil
+	}
+	return a
 }
+
+// hasACLs reports whether the cluster enforces ACLs.
+func (h *Handler) hasACLs() bool { return h.authorizer() != nil }
+
+// guards reports whether the client of a connection needs ACLs.
+func (h *Handler) guards(c *conn.Conn) bool { return h.authorizerOf(c) != nil }
 
 func (h *Handler) rightsOf(r *conn.Request) rights {
-	if !h.guards(r.Conn) {
+	a := h.authorizerOf(r.Conn)
+	if a == nil {
 		return rights{}
 	}
-	return rights{h.opts.Authorizer, h.opts.Metadata.Image().ACLs(), authz.ClientOf(r.Conn.User(), r.Conn.RemoteAddr()), h, r.Conn, r.Header.Key}
+	return rights{a, h.opts.Metadata.Image().ACLs(), authz.ClientOf(r.Conn.User(), r.Conn.RemoteAddr()), h, r.Conn, r.Header.Key}
 }
 
-// sees tells if the client may do something, for answers that leave out what it may not.
+// sees reports whether the client has a permission. It is for filtering responses and records no denial.
 func (a *rights) sees(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
 	return a.authorizer == nil || a.authorizer.Allowed(a.rules, a.client, kind, name).Has(op)
 }
 
-// may tells if the client may do what it asks for.
+// may reports whether the client has a permission, and logs and audits a denial.
 func (a *rights) may(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
 	if a.sees(op, kind, name) {
 		return true
@@ -92,7 +105,7 @@ func (a *rights) mayToCluster(op kmsg.ACLOperation) bool {
 	return a.may(op, theCluster, authz.ClusterName)
 }
 
-// authorized returns all that the client may do, as answers tell it that are asked for it.
+// authorized returns the authorized_operations field of a response.
 func (a *rights) authorized(asked bool, kind kmsg.ACLResourceType, name string) int32 {
 	switch {
 	case !asked:
@@ -106,8 +119,8 @@ func (a *rights) authorized(asked bool, kind kmsg.ACLResourceType, name string) 
 // noAuthorizedOperations is the protocol's "not asked for".
 const noAuthorizedOperations = -2147483648
 
-// split parts what a request names into that with which the client may do something and the
-// rest. A list that is not nil stays so: nil often means everything.
+// split divides the items of a request into allowed and denied ones. A non-nil list stays
+// non-nil, because nil often means all items.
 func split[T any](a *rights, op kmsg.ACLOperation, kind kmsg.ACLResourceType, all []T, name func(*T) string) (allowed, refused []T) {
 	if a.authorizer == nil {
 		return all, nil
@@ -130,25 +143,27 @@ func splitIf[T any](all []T, is func(*T) bool) (yes, no []T) {
 	return yes, no
 }
 
-// topicRights remember what the client of a connection may do with topics. They hold as long as
-// the rules are the same.
+// topicRights caches the topic permissions of a connection's client. They are valid while the
+// ACLs and the authorizer are the same.
 type topicRights struct {
-	rules *authz.Rules
-	known map[string]authz.Operations // nil: nothing
+	rules      *authz.Rules
+	authorizer *authz.Authorizer
+	known      map[string]authz.Operations // nil before the first use
 }
 
-// rememberedTopics is how many topics a connection's rights are remembered for.
+// rememberedTopics bounds the topics in a connection's cache.
 const rememberedTopics = 1024
 
 // mayUse is may for the hot paths, on the connection's goroutine. The topic is t, or else has
 // that name and does not exist.
 func (h *Handler) mayUse(r *conn.Request, image *metafsm.Image, op kmsg.ACLOperation, t *metafsm.Topic, name []byte) bool {
-	if !h.guards(r.Conn) {
+	authorizer := h.authorizerOf(r.Conn)
+	if authorizer == nil {
 		return true
 	}
 	known := &localOf(r.Conn).topics
-	if known.known == nil || known.rules != image.ACLs() || len(known.known) > rememberedTopics {
-		*known = topicRights{image.ACLs(), make(map[string]authz.Operations)}
+	if known.authorizer != authorizer || known.rules != image.ACLs() || len(known.known) > rememberedTopics {
+		*known = topicRights{image.ACLs(), authorizer, make(map[string]authz.Operations)}
 	}
 	var allowed authz.Operations
 	var ok bool
@@ -166,7 +181,7 @@ func (h *Handler) mayUse(r *conn.Request, image *metafsm.Image, op kmsg.ACLOpera
 	}
 	a := h.rightsOf(r)
 	if !ok {
-		known.known[text] = a.authorizer.Allowed(known.rules, a.client, aTopic, text)
+		known.known[text] = authorizer.Allowed(known.rules, authz.ClientOf(r.Conn.User(), r.Conn.RemoteAddr()), aTopic, text)
 	}
 	return a.may(op, aTopic, text)
 }

@@ -19,15 +19,15 @@ import (
 
 func newACL() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "acl", Short: "Say who may do what", GroupID: groupClient,
-		Long: `Manage the rules that say which user may do what. They hold where nodes run with
---super-users, who may do everything; all others may do what a rule allows them and
-none denies.
+		Use: "acl", Short: "Manage ACLs and the access policy", GroupID: groupClient,
+		Long: `Manage ACLs. A cluster enforces them if it was secured with --secure or a bundle, or if
+a node runs with --super-users; 'chronik acl policy' shows it. Super users may do
+everything. Any other principal may do what an ACL allows and none denies.
 
-A resource is topic:NAME, group:NAME, transaction:ID or cluster. An asterisk behind
-a name stands for all that begin with it, and alone for all: quote it for the shell.
-A user's name is that of 'chronik user', or User:CN=... of a certificate; * is
-everybody.`,
+A resource is topic:NAME, group:NAME, transaction:ID or cluster. An asterisk after a
+name makes it a prefix, and alone it matches all names: quote it for the shell. A user
+is a name from 'chronik user', User:CN=... for a certificate, ANONYMOUS for clients that
+do not authenticate, or * for all of them.`,
 		Example: `  chronik acl add alice write topic:orders
   chronik acl add bob read 'topic:orders*' group:billing
   chronik acl list
@@ -35,7 +35,7 @@ everybody.`,
   chronik acl remove bob read group:billing`,
 		Args: noSubcommand, RunE: needSubcommand,
 	}
-	cmd.AddCommand(newACLAdd(), newACLRemove(), newACLList(), newACLExplain())
+	cmd.AddCommand(newACLAdd(), newACLRemove(), newACLList(), newACLExplain(), newACLPolicy(), newACLRecover())
 	return cmd
 }
 
@@ -59,9 +59,9 @@ func (f *clientFlags) withClient(cmd *cobra.Command, fn func(context.Context, *k
 	return fn(ctx, c)
 }
 
-var errNoACLs = errors.New("the cluster has no ACLs, everybody may do everything; its nodes need --super-users (see 'chronik start --help')")
+var errNoACLs = errors.New("the cluster does not enforce ACLs: start a node with --super-users, or see 'chronik acl policy set --help'")
 
-// aclError explains what a broker said about ACLs, nil if that was nothing.
+// aclError returns the error for a broker's response about ACLs, or nil.
 func aclError(code int16, message *string) error {
 	err := kerr.ErrorForCode(code)
 	if err == nil {
@@ -107,8 +107,8 @@ func newACLAdd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "add USER OPERATION[,...] RESOURCE...", Short: "Allow a user something, or deny it", Args: args(cobra.MinimumNArgs(3)),
 		Long: `Allow a user operations on resources: read, write, create, delete, alter, describe,
-describe-configs, alter-configs, cluster-action, idempotent-write, or all. Who may read,
-write, delete or alter may also describe. A consumer needs read on its topics and its
+describe-configs, alter-configs, cluster-action, idempotent-write, or all. Read, write,
+delete and alter each imply describe. A consumer needs read on its topics and its
 group, a producer write on its topics, and on transaction:ID if it uses transactions.
 --deny wins over whatever allows.
 
@@ -118,6 +118,9 @@ group, a producer write on its topics, and on transaction:ID if it uses transact
   chronik acl add carol all 'topic:*' 'group:*' cluster
   chronik acl add bob delete 'topic:*' --deny`,
 		RunE: func(cmd *cobra.Command, a []string) error {
+			if err := checkACLHost(f.host); err != nil {
+				return err
+			}
 			acls, err := f.aclsOf(a)
 			if err != nil {
 				return err
@@ -130,11 +133,11 @@ group, a producer write on its topics, and on transaction:ID if it uses transact
 	}
 	f.add(cmd, "print the rules as JSON")
 	cmd.Flags().BoolVar(&f.deny, "deny", false, "deny it, whatever allows it")
-	cmd.Flags().StringVar(&f.host, "host", authz.Wildcard, "only from this address, or from a range such as 10.0.0.0/8")
+	cmd.Flags().StringVar(&f.host, "host", authz.Wildcard, "only from this IP address, or from a range such as 10.0.0.0/8")
 	return cmd
 }
 
-// createACLs adds ACLs and returns those that there are now. The error is the first one.
+// createACLs adds ACLs and returns those that succeeded, and the first error.
 func createACLs(ctx context.Context, c *kgo.Client, acls []authz.ACL) (added []aclInfo, err error) {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for i := range acls {
@@ -159,7 +162,7 @@ func createACLs(ctx context.Context, c *kgo.Client, acls []authz.ACL) (added []a
 	return added, err
 }
 
-// print tells of ACLs that were changed.
+// print prints the ACLs that were changed.
 func (f *clientFlags) print(cmd *cobra.Command, done string, all []aclInfo) error {
 	if f.json {
 		return printJSON(cmd.OutOrStdout(), all)
@@ -179,10 +182,10 @@ func newACLRemove() *cobra.Command {
 			if len(a) == 1 || len(a) >= 3 {
 				return nil
 			}
-			return errors.New("a user is expected, alone for all of his rules or with an operation and resources")
+			return errors.New("a user is expected, alone for all of its ACLs or with an operation and resources")
 		}),
-		Long: `Remove rules as they were added, or all rules of a user. What others still allow him
-he may still do.
+		Long: `Remove ACLs as they were added, or all ACLs of a user. The user keeps the permissions
+that other ACLs grant.
 
 --json prints the rules that are gone as an array.`,
 		Example: `  chronik acl remove bob read group:billing

@@ -20,8 +20,8 @@ func newACLPolicy() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "policy", Short: "Show or change the cluster's access policy", Args: noSubcommand,
 		Long: `Show the access policy that all nodes apply: whether ACLs are enforced, the super users,
-and what holds for resources without any ACL. It results from the flags of all nodes and from
-the overrides of 'chronik acl policy set'. The command uses the admin API.
+and what holds for resources without any ACL. It results from the flags of all nodes and
+from the overrides of 'chronik acl policy set'. The command uses the admin API.
 
 ` + policyJSONHelp,
 		Example: "  chronik acl policy\n  chronik acl policy set --add-super-user User:ops",
@@ -45,11 +45,11 @@ func newACLPolicySet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set", Short: "Change the access policy on all nodes", Args: args(cobra.NoArgs),
 		Long: `Change the access policy on all nodes, also for open connections. A change overrides the
-nodes' flags until --reset, so a restart with outdated flags does not undo it. It needs ALTER on
-the cluster and feature level 4.
+nodes' flags until --reset, so a restart with outdated flags does not undo it. It needs
+ALTER on the cluster and feature level 4.
 
 ` + policyJSONHelp,
-		Example: `  chronik acl policy set --add-super-user User:ops --remove-super-user User:admin
+		Example: `  chronik acl policy set --add-super-user ops --remove-super-user admin
   chronik acl policy set --enforce
   chronik acl policy set --allow-everyone-if-no-acl-found=false
   chronik acl policy set --reset`,

@@ -19,10 +19,10 @@ func newACLRecover() *cobra.Command {
 	var keepPassword bool
 	cmd := &cobra.Command{
 		Use: "recover USER", Short: "Regain a super user through a stopped node's data directory", Args: oneArg("user name"),
-		Long: `Make USER a super user and set its password, for example after the admin password was lost.
-The user is created if it does not exist. Stop one node, run this command as the owner of its data
-directory, and start the node: it applies the change to the whole cluster, once. The other nodes
-keep running.
+		Long: `Make USER a super user and set its password, for example after the admin password was
+lost. The user is created if it does not exist. Stop one node, run this command as the
+owner of its data directory, and start the node: it applies the change to the whole
+cluster, once. The other nodes keep running.
 
 Below feature level 4 only the password is set; name the user in --super-users as well.`,
 		Example: `  chronik acl recover admin --data-dir /var/lib/chronik

@@ -13,6 +13,10 @@ import (
 	"chronik/actors/chaos"
 )
 
+type fixedPolicy struct{ Policies }
+
+func (fixedPolicy) Policy() (*AccessPolicy, error) { return &AccessPolicy{}, nil }
+
 type faultyNode struct{ Chaos }
 
 func (faultyNode) Status() chaos.Status {
@@ -54,7 +58,7 @@ func namesEverywhere() Options {
 		return []string{"partition secret-2-0: corrupt", `1 actors stuck: ["partition/secret/0@1.1"]`}
 	}
 	return Options{
-		Ready: problems, Serving: problems, Degraded: problems, Health: problems, Gatherer: registry,
+		Ready: problems, Serving: problems, Degraded: problems, Health: problems, Gatherer: registry, Policies: fixedPolicy{},
 		Cluster:   func(context.Context) (*Cluster, error) { return cluster, nil },
 		CanStop:   func(context.Context, StopQuery) (*StopCheck, error) { return &StopCheck{}, nil },
 		Chaos:     func() (Chaos, error) { return faultyNode{}, nil },

@@ -82,7 +82,7 @@ func (b *Broker) serveKafka() {
 			Placement: b.node.Placement(), FetchBytesMax: fetchBytesMax,
 			ResponseBytes: b.cfg.MemoryBytes / 8,
 			Rack:          b.cfg.Rack, RackAware: b.cfg.ReplicaSelector == SelectRackAware,
-			DataDir: b.dataDir(), BrokerConfigs: b.brokerConfigs(), PlaintextListeners: b.cfg.plaintextListeners(),
+			DataDir: b.dataDir(), BrokerConfigs: b.brokerConfigs(), BackupSecrets: b.backupSecrets, PlaintextListeners: b.cfg.plaintextListeners(),
 		},
 		Metadata: metadataPort{b.node.Node}, Partitions: &b.node.Table, Leaders: &b.node.Leaders, Shards: shardsPort{b.node.Node}, Controller: b.node.ControllerID,
 		Settling:     b.node.Settling,

@@ -69,6 +69,9 @@ type Config struct {
 	DataDir string
 	// BrokerConfigs are the broker's settings for DescribeConfigs, by name.
 	BrokerConfigs map[string]string
+	// BackupSecrets returns the secrets that decrypt credentials in backups. The first one
+	// encrypts. It may be nil.
+	BackupSecrets func() []metafsm.Secret
 	// PlaintextListeners are the names of the listeners with the protocol PLAINTEXT.
 	PlaintextListeners []string
 }

@@ -13,9 +13,8 @@ import (
 	"chronik/protocol/scram"
 )
 
-// describeUserScramCredentials serves DescribeUserScramCredentials 0 (KIP-554): who can log in
-// how. Nobody is told more of a password than how often it was hashed; a backup gets what is kept of
-// it sealed, with the secret of the cluster.
+// describeUserScramCredentials serves DescribeUserScramCredentials 0 (KIP-554). It returns only
+// mechanisms and iteration counts, unless a backup requests the sealed keys with [scram.KeysTag].
 func (h *Handler) describeUserScramCredentials(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
 	q := req.(*kmsg.DescribeUserSCRAMCredentialsRequest)
 	resp := q.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
@@ -30,7 +29,10 @@ func (h *Handler) describeUserScramCredentials(r *conn.Request, req kmsg.Request
 		resp.UnknownTags.Set(scram.KeysTag, []byte{1})
 	}
 	image := h.opts.Metadata.Image()
-	all := image.Credentials()
+	all, secrets := image.Credentials(), h.backupSecrets(image)
+	if withKeys {
+		all = inOrderOfChange(all)
+	}
 	result := func(user string) *kmsg.DescribeUserSCRAMCredentialsResponseResult {
 		if n := len(resp.Results); n == 0 || resp.Results[n-1].User != user {
 			out := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
@@ -44,7 +46,7 @@ func (h *Handler) describeUserScramCredentials(r *conn.Request, req kmsg.Request
 		info.Mechanism, info.Iterations = int8(c.Mechanism), c.Iterations //nolint:gosec // 1 or 2
 		if withKeys {
 			keys := c.Keys()
-			if sealed, err := keys.Seal(c.User, string(image.DecoySeed())); err == nil {
+			if sealed, err := keys.Seal(c.User, string(secrets[0])); err == nil {
 				info.UnknownTags.Set(scram.KeysTag, sealed)
 			}
 		}
@@ -83,8 +85,8 @@ func (h *Handler) describeUserScramCredentials(r *conn.Request, req kmsg.Request
 	return resp, nil
 }
 
-// alterUserScramCredentials serves AlterUserScramCredentials 0: passwords come hashed, and what
-// is kept of them does not suffice to log in.
+// alterUserScramCredentials serves AlterUserScramCredentials 0. Passwords arrive salted, and the
+// stored keys do not suffice to authenticate.
 func (h *Handler) alterUserScramCredentials(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
 	q := req.(*kmsg.AlterUserSCRAMCredentialsRequest)
 	resp := q.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
@@ -108,10 +110,10 @@ func (h *Handler) alterUserScramCredentials(r *conn.Request, req kmsg.Request) (
 		if i < len(q.Deletions) {
 			results[user] = planDeletion(image, cmd, &q.Deletions[i])
 		} else {
-			results[user] = planUpsertion(image, cmd, &q.Upsertions[i-len(q.Deletions)])
+			results[user] = planUpsertion(image, cmd, &q.Upsertions[i-len(q.Deletions)], h.backupSecrets(image)...)
 		}
 	}
-	// Who is refused is not changed by what else was asked for him.
+	// A user with a rejected item is not changed by its other items either.
 	cmd.Set = slices.DeleteFunc(cmd.Set, func(c metafsm.Credential) bool { return results[c.User].err != nil })
 	cmd.Delete = slices.DeleteFunc(cmd.Delete, func(k metafsm.CredentialKey) bool { return results[k.User].err != nil })
 	if len(cmd.Set)+len(cmd.Delete) > 0 {
@@ -152,7 +154,7 @@ func planDeletion(image *metafsm.Image, cmd *metafsm.SetCredentials, d *kmsg.Alt
 	return topicResult{}
 }
 
-func planUpsertion(image *metafsm.Image, cmd *metafsm.SetCredentials, u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) topicResult {
+func planUpsertion(image *metafsm.Image, cmd *metafsm.SetCredentials, u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion, secrets ...metafsm.Secret) topicResult {
 	keysOnly := keysTag(&u.UnknownTags)
 	m := scram.Mechanism(u.Mechanism) //nolint:gosec // an unknown one is refused
 	switch {
@@ -165,9 +167,9 @@ func planUpsertion(image *metafsm.Image, cmd *metafsm.SetCredentials, u *kmsg.Al
 	case u.Iterations > scram.MaxIterations:
 		return refusal(kerr.UnacceptableCredential, "Too many iterations")
 	case !image.HasCredentials():
-		return refusal(kerr.UnsupportedVersion, "There can be users once all nodes run this version and 'chronik cluster features upgrade' was run.")
+		return refusal(kerr.UnsupportedVersion, "Users require feature level 2. Upgrade all nodes, then run 'chronik cluster features upgrade'.")
 	case keysOnly != nil:
-		return planKeys(image, cmd, u, keysOnly)
+		return planKeys(image, cmd, u, keysOnly, secrets)
 	case len(u.Salt) == 0 || len(u.SaltedPassword) == 0:
 		return refusal(kerr.UnacceptableCredential, "A salt and a salted password are needed")
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/health/admin"
-	"chronik/actors/serve/audit"
 	"chronik/actors/serve/certs"
 	"chronik/actors/serve/conn"
 	"chronik/actors/serve/login"
@@ -52,16 +51,7 @@ func (a *AdminAccess) open() (*certs.Store, error) {
 
 // adminAccess returns the authentication, authorization and auditing of the admin API.
 func (b *Broker) adminAccess() (a admin.Access) {
-	a.Done = func(r *http.Request, user string, status int, body string) {
-		e := audit.Event{User: user, From: r.RemoteAddr, Request: r.Method + " " + r.URL.Path, Result: audit.OK}
-		if status != http.StatusOK {
-			e.Result = http.StatusText(status)
-		}
-		if body != "" {
-			e.What = []string{body}
-		}
-		b.audit.Note(e)
-	}
+	a.Done = b.audit.AdminRequest
 	if b.certs.admin != nil {
 		a.TLS = b.certs.admin.Config()
 	}

@@ -149,6 +149,9 @@ func (b *Broker) start(ctx context.Context) (err error) {
 		return cmp.Or(datadir.InUse(b.cfg.FS, b.cfg.DataDir), err)
 	}
 	b.node.Listeners = b.servers.advertise
+	if err := b.makeAuditDir(); err != nil {
+		return err
+	}
 	if err := b.node.Open(); err != nil {
 		return err
 	}

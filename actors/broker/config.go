@@ -44,9 +44,11 @@ type Config struct {
 	TLSMinVersion string
 	// Login says how clients log in to the listeners that ask for it.
 	Login Login
-	// AuditLog names a file that gets a line for each request that was refused or that changes
-	// something. Default: none.
+	// AuditLog names a file or pipe for the audit log of changes, authentications and denials.
+	// Default: see Audit.
 	AuditLog string
+	// Audit turns the audit log in the data directory on, and bounds its size. Default: off.
+	Audit Audit
 	// FirstUser are the credentials of a user that is created if the cluster has never had one.
 	// Default: none.
 	FirstUser []metafsm.Credential
@@ -311,7 +313,7 @@ func (c *Config) Validate() error {
 		}
 	}
 	_, err := c.accessFlags()
-	errs = append(errs, c.validateClusterTLS(), c.AdminAccess.validate(), c.validateTLS(), c.validateName(), c.validateGroups(), c.validateClusterName(), err)
+	errs = append(errs, c.validateClusterTLS(), c.AdminAccess.validate(), c.validateTLS(), c.validateName(), c.validateGroups(), c.validateAudit(), c.validateClusterName(), err)
 	wrong(c.ReplicaSelector != SelectRackAware && c.ReplicaSelector != SelectLeader,
 		"replica-selector %q is neither %s nor %s", c.ReplicaSelector, SelectRackAware, SelectLeader)
 	wrong(c.Expect < 0 || c.Expect > maxFounders, "expect %d: a cluster is formed by 1 to %d nodes; more can join later", c.Expect, maxFounders)

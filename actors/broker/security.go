@@ -12,7 +12,6 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"chronik/actors/serve/audit"
 	"chronik/protocol/text"
 )
 
@@ -75,17 +74,6 @@ func (b *Broker) tellOpen() {
 		}
 	}
 	b.log.WithLevel(level).Strs("addrs", open).Msg("open addresses: " + who + " may read and change everything")
-}
-
-// openAudit opens the audit log, if the settings name one.
-func (b *Broker) openAudit() (err error) {
-	if b.cfg.AuditLog == "" {
-		return nil
-	}
-	if b.audit, err = audit.Open(audit.Options{Path: b.cfg.AuditLog, Logger: b.log, Registerer: b.registry}); err != nil {
-		return fmt.Errorf("audit-log: %w", err)
-	}
-	return nil
 }
 
 // loadGossipKeys reads a file of AES keys in base64, one per line; the first

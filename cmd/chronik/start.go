@@ -73,6 +73,7 @@ func newStart() *cobra.Command {
 			signal.Ignore(syscall.SIGPIPE)
 			from, err := load(cmd.Flags(), os.Environ())
 			s.stayLocked(from)
+			err = errors.Join(err, s.defaultAudit(from))
 			if check {
 				return s.check(cmd, from, err)
 			}

@@ -26,6 +26,8 @@ const (
 	// SecureDir is for the owner of the node, who can keep its keys and certificates there. It
 	// may be there before the first start.
 	SecureDir = "secure"
+	// AuditDir holds the audit log. It may be there before the first start.
+	AuditDir = "audit"
 	// LogDir has the write-ahead log.
 	LogDir = "wal"
 	// RaftDir has what Raft keeps beside it.

@@ -76,7 +76,7 @@ func (d *Dir) loadIdentity() error {
 			return err
 		}
 		for _, n := range names {
-			if n != lockFile && n != SecureDir && n != IdentityFile+".tmp" && !isForeign(n) && !d.isEmptyVolume(n) {
+			if n != lockFile && n != SecureDir && n != AuditDir && n != IdentityFile+".tmp" && !isForeign(n) && !d.isEmptyVolume(n) {
 				return fmt.Errorf("%s holds %s but no %s: it is not a chronik data directory, or has lost that file: put it back, or start with an empty directory if other nodes have copies", d.Path, n, IdentityFile)
 			}
 		}

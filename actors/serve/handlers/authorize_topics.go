@@ -15,7 +15,7 @@ import (
 // holds for later images too. An id that the image lacks cannot be authorized. It is rejected
 // here, because the next lookup might find it.
 func (a *rights) checkTopic(image *metafsm.Image, op kmsg.ACLOperation, byID bool, name string, id metafsm.TopicID) *kerr.Error {
-	if a.authorizer == nil {
+	if a.unrestricted {
 		return nil
 	}
 	if byID {

@@ -42,7 +42,7 @@ func itsName(s *string) string { return *s }
 
 // restrictGroup removes the denied items from a group request.
 func (h *Handler) restrictGroup(a *rights, req kmsg.Request) (out restricted) {
-	if a.authorizer == nil {
+	if a.unrestricted {
 		return out
 	}
 	whole := func(op kmsg.ACLOperation, group string) restricted {

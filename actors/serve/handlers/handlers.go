@@ -167,6 +167,9 @@ func (h *Handler) Serve(r *conn.Request) error {
 	if !ok {
 		return &conn.ProtocolError{Err: fmt.Errorf("API %v (%d) is not served", r.Header.Key, int16(r.Header.Key))}
 	}
+	if !api.declared() {
+		return undeclaredError(api.Key)
+	}
 	api.requests.Inc()
 	r.Seconds = api.seconds
 	if r.Header.Version < api.Min || r.Header.Version > api.Max {
@@ -184,7 +187,11 @@ func (h *Handler) Serve(r *conn.Request) error {
 		return &conn.ProtocolError{Err: err}
 	}
 	if h.refusesWhole(r, api.API) {
-		h.respond(r, h.wholeRefusal(req))
+		resp := h.wholeRefusal(req)
+		if resp == nil {
+			return &conn.ProtocolError{Err: fmt.Errorf("%v is denied, and its response has no field for the error", api.Key)}
+		}
+		h.respond(r, resp)
 		return nil
 	}
 	if api.async != nil {

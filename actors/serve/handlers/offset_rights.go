@@ -94,7 +94,7 @@ func restrictOldFetch(a *rights, q *kmsg.OffsetFetchRequest) restricted {
 // restrictTxnCommit removes from a TxnOffsetCommit the topics that the client may not read.
 func (h *Handler) restrictTxnCommit(a *rights, q *kmsg.TxnOffsetCommitRequest) restricted {
 	switch {
-	case a.authorizer == nil:
+	case a.unrestricted:
 		return restricted{}
 	case !a.may(toWrite, aTransaction, q.TransactionalID):
 		return restricted{answer: groupfsm.ErrorResponse(q, kerr.TransactionalIDAuthorizationFailed.Code)}

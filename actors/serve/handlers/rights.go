@@ -42,8 +42,11 @@ func (r Right) String() string {
 }
 
 // rights are the permissions of a request's sender under one version of the ACLs. They are safe
-// for concurrent use. The zero value allows everything.
+// for concurrent use. The zero value denies everything.
 type rights struct {
+	// unrestricted is set if ACLs do not apply to the client. No other field is set then.
+	unrestricted bool
+
 	authorizer *authz.Authorizer
 	rules      *authz.Rules
 	client     authz.Client
@@ -79,20 +82,28 @@ func (h *Handler) guards(c *conn.Conn) bool { return h.authorizerOf(c) != nil }
 func (h *Handler) rightsOf(r *conn.Request) rights {
 	a := h.authorizerOf(r.Conn)
 	if a == nil {
-		return rights{}
+		return rights{unrestricted: true}
 	}
-	return rights{a, h.opts.Metadata.Image().ACLs(), authz.ClientOf(r.Conn.User(), r.Conn.RemoteAddr()), h, r.Conn, r.Header.Key}
+	return rights{
+		authorizer: a, rules: h.opts.Metadata.Image().ACLs(), client: authz.ClientOf(r.Conn.User(), r.Conn.RemoteAddr()),
+		h: h, conn: r.Conn, api: r.Header.Key,
+	}
 }
 
 // sees reports whether the client has a permission. It is for filtering responses and records no denial.
 func (a *rights) sees(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
-	return a.authorizer == nil || a.authorizer.Allowed(a.rules, a.client, kind, name).Has(op)
+	return a.unrestricted || a.authorizer != nil && a.authorizer.Allowed(a.rules, a.client, kind, name).Has(op)
+}
+
+// seesAny reports whether the client may have a permission on some resource of a type.
+func (a *rights) seesAny(op kmsg.ACLOperation, kind kmsg.ACLResourceType) bool {
+	return a.unrestricted || a.authorizer != nil && a.authorizer.AllowsAny(a.rules, a.client, op, kind)
 }
 
 // may reports whether the client has a permission, and logs and audits a denial.
 func (a *rights) may(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
-	if a.sees(op, kind, name) {
-		return true
+	if allowed := a.sees(op, kind, name); allowed || a.h == nil {
+		return allowed
 	}
 	a.h.opts.Audit.Refused(a.conn, a.api, op, kind, name)
 	a.h.denials.Info().Str("user", a.client.User).Stringer("host", a.client.Host).Stringer("operation", op).
@@ -110,7 +121,9 @@ func (a *rights) authorized(asked bool, kind kmsg.ACLResourceType, name string) 
 	switch {
 	case !asked:
 		return noAuthorizedOperations
-	case kind == theCluster && !a.sees(toDescribe, kind, name):
+	case a.unrestricted:
+		return int32(authz.Known(kind)) //nolint:gosec // few bits
+	case a.authorizer == nil, kind == theCluster && !a.sees(toDescribe, kind, name):
 		return 0
 	}
 	return int32(a.authorizer.Allowed(a.rules, a.client, kind, name) & authz.Known(kind)) //nolint:gosec // few bits
@@ -122,7 +135,7 @@ const noAuthorizedOperations = -2147483648
 // split divides the items of a request into allowed and denied ones. A non-nil list stays
 // non-nil, because nil often means all items.
 func split[T any](a *rights, op kmsg.ACLOperation, kind kmsg.ACLResourceType, all []T, name func(*T) string) (allowed, refused []T) {
-	if a.authorizer == nil {
+	if a.unrestricted {
 		return all, nil
 	}
 	return splitIf(all, func(t *T) bool { return a.may(op, kind, name(t)) })

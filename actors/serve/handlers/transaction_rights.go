@@ -14,10 +14,9 @@ import (
 // transactional id, WRITE on any topic is enough.
 func (a *rights) mayProduce(transactionalID *string) *kerr.Error {
 	switch {
-	case a.authorizer == nil:
 	case transactionalID != nil && !a.may(toWrite, aTransaction, *transactionalID):
 		return kerr.TransactionalIDAuthorizationFailed
-	case transactionalID == nil && !a.authorizer.AllowsAny(a.rules, a.client, toWrite, aTopic) && !a.mayToCluster(toWriteIdempotently):
+	case transactionalID == nil && !a.seesAny(toWrite, aTopic) && !a.mayToCluster(toWriteIdempotently):
 		return kerr.ClusterAuthorizationFailed
 	}
 	return nil
@@ -28,7 +27,7 @@ const brokersVersion = 4
 
 // restrictTransaction removes the denied items from a request to a transaction coordinator.
 func (h *Handler) restrictTransaction(a *rights, req kmsg.Request) (out restricted) {
-	if a.authorizer == nil {
+	if a.unrestricted {
 		return out
 	}
 	refuse := func(e *kerr.Error) restricted { return restricted{answer: txnfsm.ErrorResponse(req, e.Code)} }

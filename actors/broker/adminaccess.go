@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/netip"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -57,7 +56,7 @@ func (b *Broker) adminAccess() (a admin.Access) {
 	}
 	gate := login.New(login.Options{Image: b.node.Image.Load})
 	a.User = func(r *http.Request) (string, error) { return b.adminUser(gate, r) }
-	a.Allowed = b.adminRights()
+	a.Allowed, a.Hidden = b.adminRights(), b.adminHidden
 	if !b.cfg.AdminAccess.Login {
 		// The admin API is then treated like a PLAINTEXT listener, but it also accepts credentials.
 		a.Anonymous, a.Open = conn.Anonymous, func() bool { return b.authorizer().ExemptsPlaintext() }
@@ -97,14 +96,10 @@ func (b *Broker) adminRights() func(user string, r *http.Request, change bool) b
 		if change {
 			operation = kmsg.ACLOperationAlter
 		}
-		client := authz.Client{User: user}
-		if from, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
-			client.Host = from.Addr().Unmap().WithZone("")
-		}
 		var rules *authz.Rules
 		if image := b.node.Image.Load(); image != nil {
 			rules = image.ACLs()
 		}
-		return b.authorizer().Allowed(rules, client, kmsg.ACLResourceTypeCluster, authz.ClusterName).Has(operation)
+		return b.authorizer().Allowed(rules, adminClient(user, r), kmsg.ACLResourceTypeCluster, authz.ClusterName).Has(operation)
 	}
 }

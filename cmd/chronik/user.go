@@ -188,10 +188,10 @@ func setPassword(ctx context.Context, a *kadm.Client, user string, m scram.Mecha
 // userError returns the broker's error for a user.
 func userError(user string, all kadm.AlteredUserSCRAMs, err error) error {
 	if err != nil {
-		return kafkaError(err, "")
+		return kafkaError(denied(err, onCluster(toAlter)), "")
 	}
 	if res := all[user]; res.Err != nil {
-		return fmt.Errorf("user %s: %w", user, kafkaError(res.Err, res.ErrMessage))
+		return fmt.Errorf("user %s: %w", user, kafkaError(denied(res.Err, onCluster(toAlter)), res.ErrMessage))
 	}
 	return nil
 }
@@ -200,7 +200,7 @@ func userError(user string, all kadm.AlteredUserSCRAMs, err error) error {
 func usersOf(ctx context.Context, a *kadm.Client, names ...string) ([]userInfo, error) {
 	all, err := reach(ctx, func() (kadm.DescribedUserSCRAMs, error) { return a.DescribeUserSCRAMs(ctx, names...) })
 	if err != nil {
-		return nil, kafkaError(err, "")
+		return nil, kafkaError(denied(err, onCluster(toDescribe)), "")
 	}
 	infos := []userInfo{}
 	for _, u := range all.Sorted() {
@@ -208,7 +208,7 @@ func usersOf(ctx context.Context, a *kadm.Client, names ...string) ([]userInfo, 
 			continue
 		}
 		if u.Err != nil {
-			return nil, kafkaError(u.Err, u.ErrMessage)
+			return nil, kafkaError(denied(u.Err, onCluster(toDescribe)), u.ErrMessage)
 		}
 		info := userInfo{User: u.User}
 		for _, c := range u.CredInfos {

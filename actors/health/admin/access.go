@@ -96,7 +96,7 @@ func (a *Access) authorize(r *http.Request, needed permission) (string, *rejecti
 		return "", &rejection{http.StatusForbidden, "this route declares no permission and is disabled: report this as a bug"}
 	}
 	if a.TLS != nil && r.TLS == nil {
-		return "", &rejection{http.StatusForbidden, "this admin API requires TLS: use https, or --tls"}
+		return "", &rejection{http.StatusForbidden, "this admin API accepts only encrypted requests: use https, or --tls"}
 	}
 	if a.isOpen() {
 		return "", nil

@@ -1,0 +1,34 @@
+package broker
+
+import (
+	"net/http"
+	"net/netip"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/actors/health/admin"
+	"chronik/cluster/authz"
+)
+
+// adminHidden returns the names that the admin API withholds from a user: those for which a deny
+// ACL covers DESCRIBE. A missing allow ACL hides nothing, so that a monitoring user needs no more
+// than DESCRIBE on the cluster.
+func (b *Broker) adminHidden(user string, r *http.Request) admin.Hidden {
+	authorizer, image := b.authorizer(), b.node.Image.Load()
+	if authorizer == nil || image == nil {
+		return nil
+	}
+	client := adminClient(user, r)
+	return func(kind kmsg.ACLResourceType, name string) bool {
+		return authorizer.Denies(image.ACLs(), client, kmsg.ACLOperationDescribe, kind, name)
+	}
+}
+
+// adminClient returns the principal and host that ACLs are matched against.
+func adminClient(user string, r *http.Request) authz.Client {
+	client := authz.Client{User: user}
+	if from, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
+		client.Host = from.Addr().Unmap().WithZone("")
+	}
+	return client
+}

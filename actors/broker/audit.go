@@ -9,6 +9,7 @@ import (
 
 	"chronik/actors/node/datadir"
 	"chronik/actors/serve/audit"
+	"chronik/cluster/authz"
 	"chronik/wal/vfs"
 )
 
@@ -97,6 +98,20 @@ func (b *Broker) openAudit() (err error) {
 		return fmt.Errorf("audit-log: %w", err)
 	}
 	return nil
+}
+
+// auditChange records a change that no client of this node requested.
+func (b *Broker) auditChange(name string, what ...string) {
+	b.audit.Note(audit.Event{Request: name, What: what, Result: audit.OK})
+}
+
+// auditPolicy records the access policy that the node applies from now on. Flags change it too.
+func (b *Broker) auditPolicy(p *authz.Policy) {
+	what := []string{fmt.Sprint("enforced=", p.Enforced), fmt.Sprint("allow-everyone-if-no-acl-found=", p.AllowIfNoACL)}
+	for _, principal := range p.SuperUsers {
+		what = append(what, "super user "+principal)
+	}
+	b.auditChange("ApplyAccessPolicy", what...)
 }
 
 // markAuditUnused records in the data directory's audit log, if there is one, that this run does

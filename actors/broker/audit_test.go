@@ -109,6 +109,10 @@ func TestAuditSaysWhatWasChanged(t *testing.T) {
 	_, err = admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: "bob", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "secret"}})
 	require.NoError(t, err)
 	require.Equal(t, `admin ["set bob for SCRAM-SHA-512"] OK false`, told("AlterUserScramCredentials"))
+	a.alter(true, authz.ACL{
+		Type: kmsg.ACLResourceTypeCluster, Pattern: kmsg.ACLResourcePatternTypeLiteral, Name: authz.ClusterName, Principal: "User:ANONYMOUS", Host: "*",
+		Operation: kmsg.ACLOperationAlter, Permission: kmsg.ACLPermissionTypeAllow,
+	})
 	status, _ := askAdmin(t, a.b, http.MethodPost, "/api/v1/cluster/undrain", map[string]string{"node": "1"})
 	require.Equal(t, http.StatusOK, status)
 	require.Equal(t, []string{`{"node":"1"}`}, a.next("POST /api/v1/cluster/undrain").What)

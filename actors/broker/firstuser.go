@@ -28,9 +28,10 @@ func (b *Broker) ensureFirstUser(ctx context.Context) error {
 	if image.HasAccessPolicy() {
 		cmd = &metafsm.SetFirstUser{Credentials: b.cfg.FirstUser, Seed: seed, Secures: b.cfg.hasBundle()}
 	}
-	_, err := b.node.Propose(ctx, cmd)
-	if err == nil && create {
+	res, err := b.node.Propose(ctx, cmd)
+	if err == nil && create && res.Code == 0 {
 		b.log.Info().Str("user", b.cfg.FirstUser[0].User).Msg("the cluster has its first user")
+		b.auditChange("CreateFirstUser", b.cfg.FirstUser[0].User)
 	}
 	return err
 }

@@ -117,5 +117,6 @@ func (b *Broker) savePolicy() error {
 	b.policy.saved.Store(saved)
 	b.log.Info().Bool("enforced", a.policy.Enforced).Strs("super_users", a.policy.SuperUsers).
 		Bool("allow_everyone_if_no_acl_found", a.policy.AllowIfNoACL).Msg("access policy changed")
+	b.auditPolicy(&a.policy)
 	return nil
 }

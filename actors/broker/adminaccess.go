@@ -81,7 +81,7 @@ func (b *Broker) adminUser(gate *login.Gate, r *http.Request) (string, error) {
 	}
 	logins := basicLogins(user, password, hasPassword(image))
 	for _, l := range logins {
-		if gate.Check(r.Context(), l.user, l.password) == nil {
+		if gate.Check(r.Context(), r.RemoteAddr, l.user, l.password) == nil {
 			return l.user, nil
 		}
 	}

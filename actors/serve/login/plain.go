@@ -29,9 +29,10 @@ func (g *Gate) plain(r *conn.Request, token []byte) (identity, error) {
 }
 
 // Check returns nil if password is the user's current one. A failure takes equally long whether
-// or not the user exists. The caller must follow it with [Gate.Hold].
-func (g *Gate) Check(ctx context.Context, user, password string) error {
-	_, err := g.verify(ctx, "", user, password)
+// or not the user exists. The caller must follow it with [Gate.Hold]. from is the client's
+// host:port.
+func (g *Gate) Check(ctx context.Context, from, user, password string) error {
+	_, err := g.verify(ctx, from, user, password)
 	return err
 }
 

@@ -124,11 +124,13 @@ func (b *Broker) startingPolicy(image *metafsm.Image) authz.Policy {
 	if saved := b.policy.saved.Load(); saved != nil && (image == nil || image.Version() < saved.Version) {
 		return saved.Policy
 	}
-	if image != nil && len(image.Brokers()) > 0 {
-		return b.policyOf(image)
+	if image == nil {
+		image = metafsm.New().Image()
 	}
-	p := b.policyOf(metafsm.New().Image())
-	p.Enforced = p.Enforced || b.cfg.AdminAccess.Login
+	p := b.policyOf(image)
+	if b.cfg.AdminAccess.Login && image.Broker(b.node.ID()) == nil { // the image predates this node
+		p.Enforced = true
+	}
 	return p
 }
 

@@ -65,7 +65,7 @@ func (c *Config) adminExposures() []doctor.Weakness {
 	w := doctor.Weakness{Subject: "admin API"}
 	switch {
 	case !c.AdminAccess.Login:
-		w.Problem = "the admin API does not require authentication: anyone who reaches --admin-addr can inspect and change the cluster"
+		w.Problem = "the admin API does not require authentication: anyone who reaches --admin-addr has the permissions of User:ANONYMOUS, which are unlimited unless ACLs apply"
 		w.Advice = "restart the node with --admin-login, --admin-tls-cert and --admin-tls-key"
 	case c.AdminAccess.Cert == "":
 		w.Subject = "admin API without TLS"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"syscall"
 
@@ -49,9 +50,14 @@ func exitCode(err error) int {
 	return exitFailure
 }
 
-// sentence returns err as one line for a terminal.
+// invitationToken matches the token of --secure-token. Usage errors quote a misplaced argument,
+// and a service manager logs them.
+var invitationToken = regexp.MustCompile(`chronik-invite-[\w-]+`)
+
+// sentence returns err as one line for a terminal, without invitation tokens.
 func sentence(err error) string {
-	return text.Show(strings.Join(strings.FieldsFunc(err.Error(), func(r rune) bool { return r == '\n' || r == '\r' }), "; "))
+	message := invitationToken.ReplaceAllLiteralString(err.Error(), "chronik-invite-(hidden)")
+	return text.Show(strings.Join(strings.FieldsFunc(message, func(r rune) bool { return r == '\n' || r == '\r' }), "; "))
 }
 
 // kafkaError returns a broker's error in words. message is what the broker

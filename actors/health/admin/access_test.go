@@ -128,3 +128,27 @@ func TestNonsenseOnALockedAddress(t *testing.T) {
 	resp.Body.Close()
 	require.Equal(t, http.StatusOK, resp.StatusCode)
 }
+
+func TestRejectedCertificateIsReported(t *testing.T) {
+	t.Parallel()
+	ca := certstest.New(t)
+	node := ca.Issue(t, pkix.Name{CommonName: "node"}, time.Hour)
+	stranger := certstest.New(t).Issue(t, pkix.Name{CommonName: "stranger"}, time.Hour)
+	rejected := make(chan error, 1)
+	url := serve(t, admin.Options{Access: admin.Access{
+		TLS:                 &tls.Config{Certificates: []tls.Certificate{node.TLS}, ClientCAs: ca.Pool(), ClientAuth: tls.VerifyClientCertIfGiven},
+		CertificateRejected: func(_ net.Addr, err error) { rejected <- err },
+	}})
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{
+		RootCAs:              ca.Pool(),
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &stranger.TLS, nil },
+	}}}
+	_, err := client.Get(strings.Replace(url, "http:", "https:", 1) + "/ready") //nolint:bodyclose // there is no response
+	require.Error(t, err)
+	select {
+	case err := <-rejected:
+		require.ErrorContains(t, err, "unknown authority")
+	case <-time.After(time.Minute):
+		t.Fatal("the certificate was not reported")
+	}
+}

@@ -38,7 +38,7 @@ func (a api) change(w http.ResponseWriter, r *http.Request) {
 	answer(w, http.StatusOK, p)
 }
 
-// readJSON reads the body of a request, or answers why it cannot.
+// readJSON decodes the body of a request. On failure it sends the error response and returns false.
 func readJSON(w http.ResponseWriter, r *http.Request, into any) bool {
 	if t, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || t != "application/json" {
 		answer(w, http.StatusUnsupportedMediaType, failure{"the content type must be application/json"})
@@ -53,7 +53,7 @@ func readJSON(w http.ResponseWriter, r *http.Request, into any) bool {
 	return true
 }
 
-// failure is the body of every answer that is an error.
+// failure is the body of every error response.
 type failure struct {
 	Error string `json:"error"`
 }

@@ -9,22 +9,22 @@ import (
 	"chronik/actors/chaos"
 )
 
-// Chaos breaks the node on purpose. [chaos.Client] is one.
+// Chaos injects faults into the node. [chaos.Client] implements it.
 type Chaos interface {
-	// Inject begins a fault. The error is a *chaos.Refusal if repeating does not help.
+	// Inject starts a fault. The error is a *chaos.Refusal if a retry cannot succeed.
 	Inject(ctx context.Context, r chaos.Request) (chaos.Fault, error)
-	// Clear ends a fault at once; chaos.ErrNotFound if it is not active.
+	// Clear ends a fault immediately. It returns chaos.ErrNotFound if it is not active.
 	Clear(ctx context.Context, id uint64) error
-	// ClearAll ends all faults at once and returns how many there were.
+	// ClearAll ends all faults immediately and returns how many there were.
 	ClearAll(ctx context.Context) (int, error)
-	// Status returns what is active and what was.
+	// Status returns the active and the recent faults.
 	Status() chaos.Status
 }
 
-// ErrChaosForbidden is answered with status 403.
+// ErrChaosForbidden results in status 403.
 var ErrChaosForbidden = errors.New("this node does not let itself be broken: start it with --chaos to allow fault injection")
 
-// Cleared answers DELETE /api/v1/chaos/faults.
+// Cleared is the response to DELETE /api/v1/chaos/faults.
 type Cleared struct {
 	Cleared int `json:"cleared"` // faults that were active
 }
@@ -49,7 +49,7 @@ func clearFault(w http.ResponseWriter, r *http.Request, c Chaos) {
 	answerChaos(w, Cleared{1}, c.Clear(r.Context(), id))
 }
 
-// withChaos answers requests to a node that must not or cannot be broken.
+// withChaos rejects requests if fault injection is disabled or unavailable.
 func (a api) withChaos(serve func(http.ResponseWriter, *http.Request, Chaos)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if a.opts.Chaos == nil {

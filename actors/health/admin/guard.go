@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-// AnyName among the names of a node has it answer to all of them.
+// AnyName in [Options.Names] accepts every host name.
 const AnyName = "*"
 
-// privateDomains are those in which no web site of others can be.
+// privateDomains cannot hold public web sites.
 var privateDomains = []string{"localhost", "local", "internal", "svc", "home.arpa"}
 
 // guarded rejects requests from pages of other web sites. Such a page can resolve its own host
@@ -49,7 +49,7 @@ func hostOf(addr string) string {
 	return strings.Trim(addr, "[]")
 }
 
-// isOwnName tells if host can only be this node, for whoever asked: an address, a name without
+// isOwnName reports whether host cannot be a public web site: it is an IP address, a name without
 // a dot or in a private domain, or one of the node's names.
 func isOwnName(host string, names []string) bool {
 	host = strings.ToLower(strings.TrimSuffix(host, "."))

@@ -13,21 +13,20 @@ import (
 
 const defaultConnsMax = 512
 
-// Times of the connections of a [Server].
+// Timeouts of the connections of a [Server].
 const (
-	// headerTimeout bounds how long a request may take to say what it asks for, and so how
-	// long a new connection may say nothing.
+	// headerTimeout bounds the time to read a request's header, and so how long a new
+	// connection may be silent.
 	headerTimeout = 5 * time.Second
-	// idleTimeout is how long a connection may wait for its next request. Monitors ask more
+	// idleTimeout is how long a connection may wait for its next request. Scrapes come more
 	// often.
 	idleTimeout = 3 * time.Minute
-	// quiet is how long a connection must have moved nothing to make room for another one.
+	// quiet is how long a connection must have been idle before it is closed for a new one.
 	quiet = time.Second
 )
 
-// limited is a listener with a largest number of open connections. When there are that many,
-// the one that has moved nothing for the longest time is closed for the next one, so that
-// connections that somebody forgot keep nobody out.
+// limited is a listener with a limit on open connections. At the limit it closes the connection
+// that has been idle the longest, so that leaked connections do not block new clients.
 type limited struct {
 	net.Listener
 	most   int
@@ -41,8 +40,7 @@ func limit(ln net.Listener, most int, access *Access) *limited {
 	return &limited{Listener: ln, most: most, access: access, open: make(map[*conn]struct{})}
 }
 
-// conn knows when it moved something last, and what it is: encrypted or not, which its first
-// byte tells.
+// conn records the time of its last I/O. Its first byte determines whether it uses TLS.
 type conn struct {
 	net.Conn
 	in    *limited
@@ -72,7 +70,7 @@ func (l *limited) Accept() (net.Conn, error) {
 	}
 }
 
-// enter finds room for a connection, if there is some.
+// enter registers a connection and reports whether the limit allows it.
 func (l *limited) enter(c *conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -179,7 +177,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// state returns how the connection is encrypted, nil if it is not.
+// state returns the connection's TLS state, or nil without TLS.
 func (c *conn) state() *tls.ConnectionState {
 	inside := c.inside.Load()
 	if inside == nil {

@@ -85,22 +85,15 @@ func (f *txnAbortFlags) run(cmd *cobra.Command, ids []string) error {
 	if err := f.confirm(cmd, aborting, what, what); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), adminTimeout)
-	defer cancel()
-	c, err := f.connect(ctx, kgo.RequestTimeoutOverhead(hangTimeout))
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	if err := requireTransactions(ctx, c); err != nil {
-		return err
-	}
 	var done *abortedTxn
-	if len(ids) > 0 {
-		done, err = abortTxn(ctx, c, ids[0])
-	} else {
-		done, err = f.abortHanging(ctx, kadm.NewClient(c))
-	}
+	err := f.withTransactionClient(cmd, func(ctx context.Context, c *kgo.Client) (err error) {
+		if len(ids) > 0 {
+			done, err = abortTxn(ctx, c, ids[0])
+		} else {
+			done, err = f.abortHanging(ctx, kadm.NewClient(c))
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}

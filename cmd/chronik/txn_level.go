@@ -42,17 +42,17 @@ func requireTransactions(ctx context.Context, c *kgo.Client) error {
 	return nil
 }
 
+// withTransactionClient is withClient for commands that need transactions.
+func (f *clientFlags) withTransactionClient(cmd *cobra.Command, fn func(context.Context, *kgo.Client) error) error {
+	return f.withClient(cmd, func(ctx context.Context, c *kgo.Client) error {
+		if err := requireTransactions(ctx, c); err != nil {
+			return err
+		}
+		return fn(ctx, c)
+	})
+}
+
 // withTransactions is withAdmin for commands that need transactions.
 func (f *clientFlags) withTransactions(cmd *cobra.Command, fn func(context.Context, *kadm.Client) error) error {
-	ctx, cancel := context.WithTimeout(cmd.Context(), adminTimeout)
-	defer cancel()
-	c, err := f.connect(ctx, kgo.RequestTimeoutOverhead(hangTimeout))
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	if err := requireTransactions(ctx, c); err != nil {
-		return err
-	}
-	return fn(ctx, kadm.NewClient(c))
+	return f.withTransactionClient(cmd, func(ctx context.Context, c *kgo.Client) error { return fn(ctx, kadm.NewClient(c)) })
 }

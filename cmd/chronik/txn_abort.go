@@ -138,7 +138,7 @@ func abortTxn(ctx context.Context, c *kgo.Client, id string) (*abortedTxn, error
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if err != nil && !errors.Is(err, kerr.ConcurrentTransactions) {
-		return nil, fmt.Errorf("transactional id %q: %w", id, kafkaError(err, ""))
+		return nil, fmt.Errorf("transactional id %q: %w", id, kafkaError(denied(err, onTxn(toWrite, id)), ""))
 	}
 	now := t
 	for now.open() {
@@ -161,11 +161,11 @@ func (f *txnAbortFlags) abortHanging(ctx context.Context, a *kadm.Client) (*abor
 	where.Add(f.topic, f.partition)
 	described, err := reach(ctx, func() (kadm.DescribedProducersTopics, error) { return a.DescribeProducers(ctx, where) })
 	if err != nil {
-		return nil, kafkaError(err, "")
+		return nil, kafkaError(denied(err, onTopic(toRead, f.topic)), "")
 	}
 	p := described[f.topic].Partitions[f.partition]
 	if p.Err != nil {
-		return nil, fmt.Errorf("%s-%d: %w", f.topic, f.partition, kafkaError(p.Err, p.ErrMessage))
+		return nil, fmt.Errorf("%s-%d: %w", f.topic, f.partition, kafkaError(denied(p.Err, onTopic(toRead, f.topic)), p.ErrMessage))
 	}
 	open, ok := p.ActiveProducers[f.producer]
 	if !ok || open.CurrentTxnStartOffset < 0 {
@@ -189,7 +189,7 @@ func (f *txnAbortFlags) abortHanging(ctx context.Context, a *kadm.Client) (*abor
 		err = responses[f.producer].Topics[f.topic].Partitions[f.partition].Err
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s-%d: %w", f.topic, f.partition, kafkaError(err, ""))
+		return nil, fmt.Errorf("%s-%d: %w", f.topic, f.partition, kafkaError(denied(err, onCluster(toAlter)), ""))
 	}
 	return &abortedTxn{ProducerID: f.producer, Partitions: partitionsOf(where), FirstOffset: &open.CurrentTxnStartOffset}, nil
 }

@@ -57,7 +57,7 @@ func init() { //nolint:gochecknoinits // the table refers to handlers that refer
 }
 
 // securityDisabled is the note of the APIs of ACLs.
-const securityDisabled = "SECURITY_DISABLED without --super-users, as Kafka answers without an authorizer."
+const securityDisabled = "SECURITY_DISABLED unless ACLs are enforced, like Kafka without an authorizer."
 
 func apis() []API { //nolint:funlen // it is a table
 	return []API{
@@ -84,7 +84,7 @@ func apis() []API { //nolint:funlen // it is a table
 		{Key: protocol.SyncGroup, Min: 0, Max: 5, async: (*Handler).group, Needs: []Right{{toRead, aGroup}}},
 		{Key: protocol.DescribeGroups, Min: 0, Max: 6, async: (*Handler).group, Needs: []Right{{toDescribe, aGroup}}},
 		{Key: protocol.ListGroups, Min: 0, Max: 5, async: (*Handler).group, Needs: []Right{{toDescribe, aGroup}}},
-		{Key: protocol.SaslHandshake, Min: 0, Max: 1, sync: (*Handler).saslHandshake, Public: true, Note: "PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512, on listeners that ask for a login. Other requests in the middle of one end the connection, after ILLEGAL_SASL_STATE if their answer has a code for the whole request."},
+		{Key: protocol.SaslHandshake, Min: 0, Max: 1, sync: (*Handler).saslHandshake, Public: true, Note: "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER. Any other request during authentication closes the connection, after ILLEGAL_SASL_STATE if its response has a top-level error code."},
 		{Key: protocol.ApiVersions, Min: 0, Max: 5, sync: (*Handler).apiVersions, Public: true},
 		{Key: protocol.CreateTopics, Min: 2, Max: 7, AdvertisedMin: 2, sync: (*Handler).createTopics, Note: assignedOrder, Needs: []Right{{toCreate, aTopic}, {toDescribeConfigs, aTopic}}},
 		{Key: protocol.DeleteTopics, Min: 1, Max: 6, AdvertisedMin: 1, sync: (*Handler).deleteTopics, Needs: []Right{{toDelete, aTopic}}},

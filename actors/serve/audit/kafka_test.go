@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/protocol"
 )
 
 // Goal: each API that is declared to have records has a description of its items.
@@ -100,9 +102,11 @@ func TestMemberCommits(t *testing.T) {
 func FuzzMemberCommit(f *testing.F) {
 	f.Add(int16(8), []byte{2, 'g', 0, 0, 0, 1})
 	f.Fuzz(func(t *testing.T, version int16, body []byte) {
-		req := kmsg.OffsetCommitRequest{Version: version}
-		if member := isMemberCommit(version, body); version >= 2 && version <= req.MaxVersion() && member && len(body) < 1024 && req.ReadFrom(body) == nil {
-			require.GreaterOrEqual(t, req.Generation, int32(0))
+		if !isMemberCommit(version, body) || version < 2 || version > kmsg.NewPtrOffsetCommitRequest().MaxVersion() {
+			return
+		}
+		if req, err := protocol.DecodeRequest(protocol.OffsetCommit, version, body); err == nil {
+			require.GreaterOrEqual(t, req.(*kmsg.OffsetCommitRequest).Generation, int32(0))
 		}
 	})
 }

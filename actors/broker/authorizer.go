@@ -152,7 +152,8 @@ const policyLevel = 4
 
 // localAccess returns what the node's own settings add to the policy.
 func (b *Broker) localAccess(image *metafsm.Image) metafsm.LocalAccess {
-	flags, _ := b.cfg.accessFlags() // validated at start
+	users, _ := authz.SuperUsers(b.cfg.SuperUsers) // validated at start
+	flags := metafsm.AccessFlags{SuperUsers: users, AllowIfNoACL: b.cfg.AllowEveryoneIfNoACLFound}
 	own := metafsm.LocalAccess{Broker: b.node.ID(), Flags: flags}
 	// A bundle secures the cluster only if its first user is, or will be, the cluster's first.
 	if b.cfg.hasBundle() && (!image.HadUsers() || image.DecoySeed() == b.cfg.FirstUserSeed) {

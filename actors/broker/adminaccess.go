@@ -11,6 +11,7 @@ import (
 	"chronik/actors/serve/certs"
 	"chronik/actors/serve/conn"
 	"chronik/actors/serve/login"
+	"chronik/actors/serve/login/oauth"
 	"chronik/cluster/authz"
 )
 
@@ -20,7 +21,7 @@ import (
 type AdminAccess struct {
 	// Cert and Key are PEM files that enable TLS. They are reloaded when they change.
 	Cert, Key string
-	// Login requires authentication (HTTP Basic) with the users of the SASL listeners.
+	// Login requires authentication with the passwords (HTTP Basic) or tokens of the SASL listeners.
 	Login bool
 	// ClientCA is a PEM file with the CA of client certificates, which replace the password.
 	ClientCA string
@@ -70,6 +71,9 @@ func (b *Broker) adminAccess() (a admin.Access) {
 func (b *Broker) adminUser(gate *login.Gate, r *http.Request) (string, error) {
 	if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
 		return b.userOf(r.TLS.VerifiedChains[0][0])
+	}
+	if token, ok := oauth.Bearer(r.Header.Get("Authorization")); ok {
+		return b.bearerUser(r.Context(), token)
 	}
 	user, password, given := r.BasicAuth()
 	if !given {

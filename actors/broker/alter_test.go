@@ -147,7 +147,10 @@ func TestConfigureBroker(t *testing.T) {
 	require.Equal(t, "PLAINTEXT://"+b.Addrs().Kafka, now["advertised.listeners"].MaybeValue())
 	require.Equal(t, dir, now["log.dirs"].MaybeValue())
 	require.Equal(t, kmsg.ConfigSourceDefaultConfig, now["group.initial.rebalance.delay.ms"].Source, "that is how groups are served")
-	without := []string{"broker.rack", "leader.replication.throttled.replicas", "authorizer.class.name", "super.users"}
+	without := []string{
+		"broker.rack", "leader.replication.throttled.replicas", "authorizer.class.name", "super.users",
+		"sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.expected.issuer", "sasl.oauthbearer.expected.audience",
+	}
 	for key, c := range now {
 		require.Equal(t, slices.Contains(without, key), c.MaybeValue() == "", key)
 	}

@@ -22,6 +22,7 @@ import (
 	"chronik/actors/serve/audit"
 	"chronik/actors/serve/conn"
 	"chronik/actors/serve/handlers"
+	"chronik/actors/serve/login/oauth"
 	"chronik/cluster/metafsm"
 )
 
@@ -48,7 +49,8 @@ type Broker struct {
 	servers servers
 	certs   certificates
 	policy  policyState
-	audit   *audit.Log // nil without
+	audit   *audit.Log      // nil without
+	tokens  *oauth.Verifier // nil without OAuth
 	chaos   seams
 	memory  doctor.Memory // see memoryFacts
 
@@ -144,6 +146,9 @@ func (b *Broker) start(ctx context.Context) (err error) {
 	if b.certs, err = openCertificates(&b.cfg); err != nil {
 		return err
 	}
+	if err := b.openTokens(); err != nil {
+		return err
+	}
 	if err := b.listen(); err != nil { // before a new data directory is made
 		// Often the process that has the ports runs on the same one, and that is what people have to know.
 		return cmp.Or(datadir.InUse(b.cfg.FS, b.cfg.DataDir), err)
@@ -212,6 +217,7 @@ func (b *Broker) NodeID() int32 { return b.node.ID() }
 func (b *Broker) Close(ctx context.Context) error {
 	begin := time.Now()
 	b.storage.pace.hurry.Store(true)
+	b.tokens.Close() // first, so that no request waits for keys
 	err := b.node.Stop(ctx, node.Steps{
 		Clients:  []node.Step{{Name: "clients", Do: b.redirectClients}, {Name: "listeners", Do: b.stopKafka}},
 		Requests: []node.Step{{Name: "requests", Do: b.awaitRequests}},
@@ -229,6 +235,7 @@ func (b *Broker) Close(ctx context.Context) error {
 
 // abandon releases what a failed start had taken.
 func (b *Broker) abandon() {
+	b.tokens.Close()
 	b.node.Cease()
 	ctx, cancel := context.WithTimeout(context.Background(), b.cfg.ShutdownTimeout)
 	defer cancel()

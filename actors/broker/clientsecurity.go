@@ -12,7 +12,7 @@ import (
 	"chronik/actors/serve/audit"
 	"chronik/actors/serve/certs"
 	"chronik/actors/serve/conn"
-	"chronik/actors/serve/login"
+	"chronik/actors/serve/login/oauth"
 )
 
 // Protocols of listeners, by Kafka's names.
@@ -100,23 +100,30 @@ func (c *Config) validateTLS() error {
 
 // Login says how clients log in on listeners that ask for it.
 type Login struct {
-	// Mechanisms that are enabled. Default: all of PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512.
+	// Mechanisms that are enabled. Default: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and, with OAuth,
+	// OAUTHBEARER.
 	Mechanisms []string
 	// Lifetime is how long a login lasts until the client has to log in again, on the same
 	// connection (connections.max.reauth.ms). Default: as long as the connection.
 	Lifetime time.Duration
+	// OAuth selects the tokens that OAUTHBEARER and the admin API accept. Default: none.
+	OAuth OAuth
 }
 
 func (l *Login) validate() error {
 	for _, m := range l.Mechanisms {
-		if !slices.Contains(login.Mechanisms(), m) {
-			return fmt.Errorf("sasl-mechanisms: %q is not one of %s", m, strings.Join(login.Mechanisms(), ", "))
+		switch known := l.defaultMechanisms(); {
+		case slices.Contains(known, m):
+		case m == oauth.Mechanism:
+			return errors.New("sasl-mechanisms: OAUTHBEARER requires oauth-jwks, oauth-issuer and oauth-audience")
+		default:
+			return fmt.Errorf("sasl-mechanisms: %q is not one of %s", m, strings.Join(known, ", "))
 		}
 	}
 	if l.Lifetime < 0 || l.Lifetime > 0 && l.Lifetime < minLifetime {
 		return fmt.Errorf("sasl-lifetime must be %v or more", minLifetime)
 	}
-	return nil
+	return l.OAuth.Validate()
 }
 
 // minLifetime leaves clients the time to log in again before it is over.

@@ -42,6 +42,7 @@ func (b *Broker) brokerConfigs() map[string]string {
 		"replica.selector.class":           b.cfg.ReplicaSelector,
 		"socket.request.max.bytes":         number(b.requestBytesMax()),
 	}
+	b.addSASLConfigs(out)
 	for name, d := range map[string]time.Duration{
 		"log.cleaner.backoff.ms":          b.cfg.CleanerInterval,
 		"log.retention.check.interval.ms": b.cfg.RetentionInterval,

@@ -184,7 +184,9 @@ func (f *adminFlags) do(ctx context.Context, method, path string, body []byte, o
 		return fmt.Errorf("%s answers %s: is it the admin address of a chronik node?", addr, resp.Status)
 	}
 	err = errors.New(failure.Error)
-	if resp.StatusCode == http.StatusUnauthorized {
+	if resp.StatusCode == http.StatusUnauthorized && f.access.made.UsesToken() {
+		err = fmt.Errorf("%s rejected the token: %w", addr, err)
+	} else if resp.StatusCode == http.StatusUnauthorized {
 		err = fmt.Errorf("%s wants to know who asks: give a user with --sasl-user or --profile, and the right password", addr)
 	}
 	if resp.StatusCode == http.StatusServiceUnavailable {

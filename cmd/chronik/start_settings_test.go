@@ -55,6 +55,7 @@ tail-bytes: 64MiB
 	require.Empty(t, unknown)
 	require.Equal(t, settings{
 		dataDir: "flag", kafkaAddr: "file:1", adminAddr: "env:2", autoCreateTopics: false,
+		login:       broker.Login{OAuth: new(broker.OAuth).WithDefaults()},
 		formTimeout: 5 * time.Minute, groupRebalanceDelay: 3 * time.Second,
 		groupMinSession: 6 * time.Second, groupMaxSession: 30 * time.Minute, offsetsRetention: 7 * 24 * time.Hour,
 		defaultPartitions: 5, offsetPartitions: 7, tailBytes: 64 << 20,
@@ -180,6 +181,7 @@ func TestSettingsReachTheNode(t *testing.T) {
 		"tls-min-version":      "1.3",
 		"offsets-retention":    "60d",
 		"sasl-mechanisms":      "PLAIN",
+		"oauth-jwks":           "other.json",
 		"super-users":          "User:a",
 		tokenFlag:              (&invite.Token{Links: "127.0.0.1:7", Gossip: "127.0.0.1:8"}).Text(),
 		"kafka-tls-principals": "RULE:^CN=(.*)$/$1/",
@@ -192,8 +194,11 @@ func TestSettingsReachTheNode(t *testing.T) {
 		"listener-protocols":   {"--listeners=A://127.0.0.1:7,SSL://127.0.0.1:8", "--kafka-tls-cert=a", "--kafka-tls-key=b"}, "cluster-tls-cert": tls, "cluster-tls-key": tls, "cluster-tls-ca": tls, "cluster-tls-optional": tls,
 		"kafka-tls-cert": kafkaTLS, "kafka-tls-key": kafkaTLS, "kafka-tls-client-ca": kafkaTLS, "kafka-tls-client-optional": kafkaTLS,
 		"kafka-tls-principals": kafkaTLS, "admin-tls-cert": adminTLS, "admin-tls-key": adminTLS, "admin-tls-client-ca": adminTLS,
-		"kafka-tls-client-crl": kafkaTLS,
+		"kafka-tls-client-crl":           kafkaTLS,
 		"allow-everyone-if-no-acl-found": {"--super-users=User:a"},
+	}
+	for _, name := range []string{"jwks", "jwks-ca", "jwks-refresh", "issuer", "audience", "principal-claim", "principal-prefix", "clock-skew"} {
+		beside["oauth-"+name] = []string{"--oauth-jwks=https://127.0.0.1:7", "--oauth-issuer=a", "--oauth-audience=b"}
 	}
 	var s settings
 	f := pflag.NewFlagSet("start", pflag.ContinueOnError)

@@ -19,9 +19,10 @@ import (
 	"chronik/actors/serve/login/oauth/oauthtest"
 	"chronik/cluster/metafsm"
 	"chronik/internal/tier"
+	"chronik/protocol/scram"
 )
 
-// tokenListener accepts OAUTHBEARER only. It has no SCRAM user, and its clock starts at second 1.
+// tokenListener accepts OAUTHBEARER and PLAIN. Its clock starts at second 1.
 type tokenListener struct {
 	*house
 	issuer  *oauthtest.Issuer
@@ -38,7 +39,7 @@ func listenForTokens(t *testing.T, lifetime time.Duration, down bool) tokenListe
 	require.NoError(t, err)
 	t.Cleanup(tokens.Close)
 	gate := login.New(login.Options{
-		Next: answered{l.house}, Image: l.machine.Image, Mechanisms: []string{oauth.Mechanism}, Tokens: tokens,
+		Next: answered{l.house}, Image: l.machine.Image, Mechanisms: []string{oauth.Mechanism, login.Plain}, Tokens: tokens,
 		Lifetime: lifetime, FailureDelay: time.Millisecond, Now: l.now,
 	})
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -200,6 +201,24 @@ func TestBearerReauthentication(t *testing.T) {
 	l.passed.Add(int64(time.Minute))
 	require.Equal(t, kerr.SaslAuthenticationFailed.Code, g.bearer(l.token("bob", time.Hour, 0)).ErrorCode)
 	g.hungUp()
+}
+
+// Goal: the check that disconnects deleted users spares a token's principal, which is no SCRAM user.
+func TestBearerSessionNeedsNoSCRAMUser(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	l := listenForTokens(t, 0, false)
+	l.apply(&metafsm.InitCluster{ClusterID: "c", MetaShard: 1, Members: []metafsm.Member{{Name: "n", ReplicaID: 1}}})
+	l.apply(&metafsm.RegisterBroker{Name: "n", BootEpoch: 1, MaxLevel: metafsm.MaxLevel, ID: 1})
+	l.apply(&metafsm.SetLevel{Level: metafsm.MaxLevel})
+	l.add("alice", "secret")
+	byToken, byPassword := l.guest(), l.guest()
+	byToken.accepted(l.token("alice", time.Hour, 0))
+	require.Nil(t, byPassword.handshake(login.Plain))
+	require.Zero(t, byPassword.prove(mechanisms("alice", "secret")[0]).ErrorCode)
+	l.apply(&metafsm.SetCredentials{Delete: []metafsm.CredentialKey{{User: "alice", Mechanism: scram.SHA256}, {User: "alice", Mechanism: scram.SHA512}}})
+	byPassword.hungUp()
+	require.True(t, byToken.served())
 }
 
 // Goal: while the keys cannot be loaded, clients get no error that they take as final.

@@ -2,6 +2,7 @@
 package oauthtest
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -155,7 +156,7 @@ func (i *Issuer) serveToken(w http.ResponseWriter, r *http.Request) {
 	case secret != ClientSecret:
 		respond(w, http.StatusUnauthorized, Claims{"error": "invalid_client", "error_description": "wrong secret " + secret})
 	default:
-		token := i.Token(client, Claims{"scope": r.FormValue("scope")})
+		token := i.Token(client, Claims{"scope": cmp.Or(r.FormValue("scope"), "kafka")})
 		respond(w, http.StatusOK, Claims{"access_token": token, "token_type": "Bearer", "expires_in": i.Lifetime.Load()})
 	}
 }

@@ -2,13 +2,11 @@ package broker
 
 import (
 	"errors"
-	"fmt"
 	"net/http"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/health/admin"
-	"chronik/actors/serve/certs"
 	"chronik/actors/serve/conn"
 	"chronik/actors/serve/login"
 	"chronik/actors/serve/login/oauth"
@@ -25,6 +23,8 @@ type AdminAccess struct {
 	Login bool
 	// ClientCA is a PEM file with the CA of client certificates, which replace the password.
 	ClientCA string
+	// ClientCRL holds certificate revocation lists of the CAs in ClientCA, in PEM or DER.
+	ClientCRL string
 }
 
 func (a *AdminAccess) validate() error {
@@ -33,27 +33,17 @@ func (a *AdminAccess) validate() error {
 		return errors.New("admin-tls-cert and admin-tls-key belong together")
 	case a.ClientCA != "" && (a.Cert == "" || !a.Login):
 		return errors.New("admin-tls-client-ca has no effect without admin-tls-cert and admin-login")
+	case a.ClientCRL != "" && a.ClientCA == "":
+		return errors.New("admin-tls-client-crl has no effect without admin-tls-client-ca")
 	}
 	return nil
-}
-
-// open loads the TLS files. It returns nil if there are none.
-func (a *AdminAccess) open() (*certs.Store, error) {
-	if a.Cert == "" {
-		return nil, nil
-	}
-	store, err := certs.Open(certs.Files{Cert: a.Cert, Key: a.Key, ClientCA: a.ClientCA, Optional: true})
-	if err != nil {
-		return nil, fmt.Errorf("admin-tls: %w", err)
-	}
-	return store, nil
 }
 
 // adminAccess returns the authentication, authorization and auditing of the admin API.
 func (b *Broker) adminAccess() (a admin.Access) {
 	a.Done = b.audit.AdminRequest
 	if b.certs.admin != nil {
-		a.TLS = b.certs.admin.Config()
+		a.TLS, a.Track = b.certs.admin.Config(), b.certs.admin.Track
 	}
 	gate := login.New(login.Options{Image: b.node.Image.Load})
 	a.User = func(r *http.Request) (string, error) { return b.adminUser(gate, r) }

@@ -25,7 +25,7 @@ func openCertificates(cfg *Config) (c certificates, err error) {
 	k, n, a := &cfg.KafkaTLS, &cfg.ClusterTLS, &cfg.AdminAccess
 	c.clients, errs[0] = cfg.openTLS("kafka-tls", certs.Files{Cert: k.Cert, Key: k.Key, ClientCA: k.ClientCA, CRL: k.ClientCRL, Optional: k.ClientsOptional})
 	c.nodes, errs[1] = cfg.openTLS("cluster-tls-cert, cluster-tls-key or cluster-tls-ca", certs.Files{Cert: n.Cert, Key: n.Key, ClientCA: n.CA, Mutual: true})
-	c.admin, errs[2] = cfg.openTLS("admin-tls", certs.Files{Cert: a.Cert, Key: a.Key, ClientCA: a.ClientCA, Optional: true})
+	c.admin, errs[2] = cfg.openTLS("admin-tls", certs.Files{Cert: a.Cert, Key: a.Key, ClientCA: a.ClientCA, CRL: a.ClientCRL, Optional: true})
 	c.rules, errs[3] = certs.ParseRules(k.Principals)
 	return c, errors.Join(errs[:]...)
 }

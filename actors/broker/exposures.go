@@ -44,7 +44,20 @@ func (c *Config) exposures() (out []doctor.Weakness) {
 	if !secured {
 		return out
 	}
-	return slices.Concat(out, c.adminExposures(), c.peerExposures())
+	return slices.Concat(out, c.adminExposures(), c.peerExposures(), c.crlExposures())
+}
+
+// crlExposures reports a CA whose revocations apply to only one of the two servers that trust it.
+func (c *Config) crlExposures() []doctor.Weakness {
+	k, a := &c.KafkaTLS, &c.AdminAccess
+	if k.ClientCA != a.ClientCA || (k.ClientCRL == "") == (a.ClientCRL == "") {
+		return nil
+	}
+	return []doctor.Weakness{{
+		Subject: "CRL",
+		Problem: "the Kafka listeners and the admin API trust the same client CA, but only one has a CRL: the other accepts revoked certificates",
+		Advice:  "restart the node with both --kafka-tls-client-crl and --admin-tls-client-crl",
+	}}
 }
 
 // protection summarizes the node's security settings for comparison with other nodes.
@@ -57,7 +70,7 @@ func (c *Config) protection() doctor.Protection {
 		doctor.ClientTLS:            all((*Listener).encrypts),
 		doctor.AdminAuthentication:  c.AdminAccess.Login,
 		doctor.PeerTLS:              c.ClusterTLS.Cert != "",
-		doctor.Revocation:           c.KafkaTLS.ClientCRL != "",
+		doctor.Revocation:           c.KafkaTLS.ClientCRL != "" || c.AdminAccess.ClientCRL != "",
 	})
 }
 

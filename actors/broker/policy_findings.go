@@ -104,9 +104,6 @@ func (c *Config) hasUsableSuperUser(image *metafsm.Image, p *authz.Policy) bool 
 		}
 		return passwords && (image.Credential(user, scram.SHA256) != nil || image.Credential(user, scram.SHA512) != nil) ||
 			certificates && (c.KafkaTLS.Principals != "" || strings.Contains(user, "=")) ||
-			c.acceptsTokens()
+			c.Login.OAuth.Enabled()
 	})
 }
-
-// acceptsTokens reports whether clients can authenticate with OAuth tokens.
-func (c *Config) acceptsTokens() bool { return slices.Contains(c.Login.Mechanisms, "OAUTHBEARER") }

@@ -55,6 +55,8 @@ func TestAccessWeaknesses(t *testing.T) {
 	migrating := bundle
 	migrating.Listeners = []Listener{sasl, plaintext}
 	certificates := Config{Listeners: []Listener{{Name: "T", Protocol: ProtocolTLS}}, KafkaTLS: KafkaTLS{ClientCA: "ca.pem"}}
+	tokens := bundle
+	tokens.Login.OAuth.JWKS = "jwks.json"
 	first := &metafsm.SetFirstUser{Credentials: bundle.FirstUser, Seed: "seed", Secures: true}
 	override := func(o metafsm.AccessOverrides) metafsm.Command { return &metafsm.SetAccessPolicy{Overrides: o} }
 	for name, c := range map[string]struct {
@@ -69,6 +71,7 @@ func TestAccessWeaknesses(t *testing.T) {
 		"earlier users":   {bundle, commands{&metafsm.SetCredentials{Set: credentialOf("bob"), Seed: "other"}}, []string{"ACL enforcement"}},
 		"turned off":      {bundle, commands{first, override(metafsm.AccessOverrides{Enforce: metafsm.SwitchOff})}, []string{"ACL enforcement"}},
 		"unknown user":    {bundle, commands{first, superUsersAt(1, "User:ops")}, []string{"super users"}},
+		"token":           {tokens, commands{first, superUsersAt(1, "User:ops")}, nil},
 		"subject":         {certificates, commands{superUsersAt(1, "User:CN=ops")}, nil},
 		"no subject":      {certificates, commands{first}, []string{"super users"}},
 		"anonymous":       {migrating, commands{superUsersAt(1, anonymous)}, []string{"anonymous super user"}},

@@ -41,7 +41,9 @@ func (a *AdminAccess) validate() error {
 
 // adminAccess returns the authentication, authorization and auditing of the admin API.
 func (b *Broker) adminAccess() (a admin.Access) {
-	a.Done = b.audit.AdminRequest
+	a.Done = func(r *http.Request, user string, status int, body string) {
+		b.audit.AdminRequest(r, user, status, admin.Handled(r), body)
+	}
 	if b.certs.admin != nil {
 		a.TLS, a.Track = b.certs.admin.Config(), b.certs.admin.Track
 	}

@@ -79,7 +79,7 @@ func (a *Access) protect(rt route) http.Handler {
 		}
 		result := &outcome{ResponseWriter: w, status: http.StatusOK}
 		rt.serve(result, r)
-		a.done(r, user, result.status, body.String())
+		a.done(r.WithContext(context.WithValue(r.Context(), handledKey{}, true)), user, result.status, body.String())
 	})
 }
 
@@ -118,6 +118,12 @@ func (a *Access) authorize(r *http.Request, needed permission) (string, *rejecti
 }
 
 func (a *Access) isOpen() bool { return a.User == nil || a.Open != nil && a.Open() }
+
+type handledKey struct{}
+
+// Handled reports whether a request that [Access.Done] receives has reached its handler. If not,
+// it had no effect, whatever its status.
+func Handled(r *http.Request) bool { return r.Context().Value(handledKey{}) != nil }
 
 func (a *Access) done(r *http.Request, user string, status int, body string) {
 	if a.Done != nil {

@@ -3,13 +3,13 @@ package audit
 import "net/http"
 
 // AdminRequest records a request to the admin API that was denied or that changes something.
-// body is what its handler read, and empty if it was rejected before that.
-func (l *Log) AdminRequest(r *http.Request, user string, status int, body string) {
+// handled reports whether it reached its handler, and body is what that read.
+func (l *Log) AdminRequest(r *http.Request, user string, status int, handled bool, body string) {
 	e := Event{User: user, From: r.RemoteAddr, Request: r.Method + " " + r.URL.Path, Result: http.StatusText(status), Kind: KindDenial}
 	switch {
 	case status < http.StatusMultipleChoices:
 		e.Result, e.Outcome = OK, Done
-	case status == http.StatusUnauthorized, status == http.StatusServiceUnavailable && body == "":
+	case !handled && status != http.StatusForbidden:
 		e.User, e.Claimed, e.Outcome = "", user, Denied // the name was not verified
 	case status == http.StatusForbidden:
 		e.Outcome = Denied

@@ -134,10 +134,10 @@ func TestAdminOutcomes(t *testing.T) {
 	l := open(t, Options{Path: path})
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/x", http.NoBody)
 	for _, status := range []int{http.StatusOK, http.StatusConflict, http.StatusServiceUnavailable} {
-		l.AdminRequest(r, "bob", status, "{}")
+		l.AdminRequest(r, "bob", status, true, "")
 	}
 	for _, status := range []int{http.StatusForbidden, http.StatusUnauthorized, http.StatusServiceUnavailable} {
-		l.AdminRequest(r, "bob", status, "")
+		l.AdminRequest(r, "bob", status, false, "")
 	}
 	l.Close()
 	var got []string

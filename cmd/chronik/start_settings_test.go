@@ -195,6 +195,7 @@ func TestSettingsReachTheNode(t *testing.T) {
 		"kafka-tls-cert": kafkaTLS, "kafka-tls-key": kafkaTLS, "kafka-tls-client-ca": kafkaTLS, "kafka-tls-client-optional": kafkaTLS,
 		"kafka-tls-principals": kafkaTLS, "admin-tls-cert": adminTLS, "admin-tls-key": adminTLS, "admin-tls-client-ca": adminTLS,
 		"kafka-tls-client-crl":           kafkaTLS,
+		"admin-tls-client-crl":           append([]string{"--admin-tls-client-ca=c"}, adminTLS...),
 		"allow-everyone-if-no-acl-found": {"--super-users=User:a"},
 	}
 	for _, name := range []string{"jwks", "jwks-ca", "jwks-refresh", "issuer", "audience", "principal-claim", "principal-prefix", "clock-skew"} {

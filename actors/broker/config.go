@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"chronik/actors/chaos"
+	"chronik/actors/peers/rotation"
 	"chronik/actors/serve/login"
 	"chronik/cluster/metafsm"
 	"chronik/wal/partlog"
@@ -58,6 +59,9 @@ type Config struct {
 	FirstUserSeed metafsm.Secret
 	// Bundle is what a new node gets that this one has invited. Default: it invites none.
 	Bundle metafsm.Secret
+	// Rotation keeps the files that the node derives from its bundle, so that the bundle can be
+	// replaced while the node runs. It takes precedence over Bundle. Default: no rotation.
+	Rotation rotation.Store
 	// SuperUsers are principals, such as User:admin, that may do everything. All others then need
 	// ACLs, on every node of the cluster. Default: the cluster's access policy applies unchanged.
 	SuperUsers []string

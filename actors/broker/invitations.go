@@ -10,16 +10,20 @@ import (
 	"chronik/actors/serve/audit"
 )
 
-// invite makes a token with which one new node gets the bundle from this one.
+// invite issues a token with which one new node fetches the bundle from this node.
 func (b *Broker) invite(life time.Duration) (*admin.Invitation, error) {
 	switch {
 	case b.cfg.Bundle == "" || b.cfg.ClusterTLS.Cert == "" || !b.cfg.AdminAccess.Login:
-		return nil, &admin.Refusal{Reason: "this node was not locked by --secure or --secure-bundle: new nodes need no token, only --join"}
+		return nil, &admin.Refusal{Reason: "this node was not secured by --secure or --secure-bundle: new nodes need no token, only --join"}
 	case !b.node.Ready.Load():
 		return nil, errors.New("this node is starting or stopping")
 	}
+	bundle, err := b.bundleForInvited()
+	if err != nil {
+		return nil, err
+	}
 	now := time.Now()
-	token, err := b.net.invited.Issue(b.net.raftAddr, b.net.gossip.Addr(), []byte(b.cfg.Bundle), now, life)
+	token, err := b.net.invited.Issue(b.net.raftAddr, b.net.gossip.Addr(), []byte(bundle), now, life)
 	if err != nil {
 		return nil, &admin.Refusal{Reason: err.Error()}
 	}

@@ -29,6 +29,7 @@ type network struct {
 	gossip    *gossip.Gossip
 	discovery *discovery.Discovery
 	invited   invite.Book
+	rotator   atomic.Pointer[rotator] // nil without a bundle
 	host      atomic.Pointer[raft.Host]
 
 	mu        sync.Mutex        // guards the rest
@@ -81,6 +82,7 @@ func (n *network) CallBulk(ctx context.Context, peer, method string, req []byte)
 func (b *Broker) startNetwork(ctx context.Context) error {
 	n := &b.net
 	n.strangers = make(map[string]string)
+	b.handleRotation()
 	self := b.gossipNode()
 	keys, err := loadGossipKeys(b.cfg.GossipKeys)
 	if err != nil {
@@ -130,6 +132,7 @@ func (b *Broker) startNetwork(ctx context.Context) error {
 	}
 	n.links.Store(links)
 	links.SetPeers(peersOf(n.discovery.View()))
+	b.followRotation()
 	return nil
 }
 

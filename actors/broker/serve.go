@@ -25,7 +25,7 @@ func (b *Broker) serveAdmin() {
 		Ready: x.NotReady, Serving: x.NotServing, Degraded: b.degraded, Health: x.Unhealthy,
 		Gatherer: b.registry, Cluster: x.Cluster, Diagnosis: x.Diagnosis, Overview: x.Overview,
 		Change: b.node.Change, CanStop: b.node.CanStop, Chaos: b.chaosAgent, Topics: b.node.Keeper.Topics, Compare: b.node.Keeper.Compare,
-		Invite: b.invite, Policies: policyPort{b}, Names: b.ownNames(), Access: b.adminAccess(), ConnsMax: adminConnsMax(maxOpenFiles()),
+		Invite: b.invite, Rotation: b.rotationStatus, Policies: policyPort{b}, Names: b.ownNames(), Access: b.adminAccess(), ConnsMax: adminConnsMax(maxOpenFiles()),
 	}, b.servers.adminLn)
 	b.servers.wg.Go(func() {
 		if err := b.servers.admin.Serve(); err != nil {

@@ -11,6 +11,7 @@ import (
 func (b *Broker) weaknesses() []doctor.Weakness {
 	return slices.Concat(
 		b.cfg.exposures(),
+		b.rotationWeaknesses(),
 		b.accessWeaknesses(),
 	)
 }

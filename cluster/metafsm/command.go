@@ -52,6 +52,7 @@ const (
 	KindSetBrokerConfig Kind = 42
 	KindSetCredentials  Kind = 50
 	KindAlterACLs       Kind = 51
+	KindRotateSecrets   Kind = 52
 	KindSetAccessPolicy Kind = 56
 	KindSetFirstUser    Kind = 57
 )
@@ -117,6 +118,8 @@ func newCommand(k Kind) Command {
 		return &SetCredentials{}
 	case KindAlterACLs:
 		return &AlterACLs{}
+	case KindRotateSecrets:
+		return &RotateSecrets{}
 	case KindSetAccessPolicy:
 		return &SetAccessPolicy{}
 	case KindSetFirstUser:

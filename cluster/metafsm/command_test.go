@@ -28,6 +28,7 @@ func samples() []Command {
 		&SetAccessPolicy{Overrides: AccessOverrides{Enforce: SwitchOn, AllowIfNoACL: SwitchOff, Added: []string{"User:a"}, Removed: []string{"User:b"}}, Revision: 1},
 		&SetFirstUser{Credentials: []Credential{{User: "u", Salt: "s"}}, Seed: "seed", Secures: true},
 		&AlterACLs{Add: []authz.ACL{{Type: 2, Pattern: 3, Name: "t", Principal: "User:u", Host: "*", Operation: 4, Permission: 3}}, Remove: []authz.ACL{{Type: 3}}},
+		&RotateSecrets{Set: []Credential{{User: "u", Mechanism: 1, Iterations: 4096, Salt: "s"}}, Seed: "x", Former: "y", Members: []int32{1, 2}},
 		&RemoveBroker{ID: 1},
 		&CreateShard{ID: 2, ShardKind: Data, Factor: 3, Nodes: []int32{1, 2, 3}},
 		&AddReplica{Shard: 2, Node: 1},

@@ -39,7 +39,7 @@ func TestCommandsHaveEveryField(t *testing.T) {
 				break
 			}
 			var derived []string
-			if k == KindSetCredentials || k == KindSetFirstUser {
+			if k == KindSetCredentials || k == KindRotateSecrets || k == KindSetFirstUser {
 				derived = []string{"Credential.superseded", "Credential.lineage"}
 			}
 			fields.Fill(t, round, want, derived...)

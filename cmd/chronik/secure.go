@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -16,18 +18,19 @@ import (
 	"chronik/wal/vfs"
 )
 
-// firstAdmin is the usual name of a locked cluster's first user.
+// firstAdmin is the default name of a secured cluster's first user.
 const firstAdmin = "admin"
 
 func newSecure() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "secure", Short: "Lock a cluster", GroupID: groupNode,
+		Use: "secure", Short: "Secure a cluster, invite nodes and rotate its secrets", GroupID: groupNode,
 		Example: `  chronik start --secure
   chronik secure init --bootstrap host1,host2,host3
-  chronik secure invite`,
+  chronik secure invite
+  chronik secure rotate --bundle chronik-secure/cluster.bundle --dir chronik-secure-2`,
 		Args: noSubcommand, RunE: needSubcommand,
 	}
-	cmd.AddCommand(newSecureInit(), newSecureInvite())
+	cmd.AddCommand(newSecureInit(), newSecureInvite(), newSecureRotate())
 	return cmd
 }
 
@@ -35,14 +38,14 @@ func newSecureInit() *cobra.Command {
 	var dir, bootstrap, admin string
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "init", Short: "Make what all nodes of a locked cluster have in common",
-		Long: `Make a bundle for all nodes of a locked cluster: an authority that vouches for their
-certificates, keys, and the first user. Each founder needs it for its first start; nodes
-that come later may be invited instead. Whoever has it can be a node: keep it as you keep
-passwords.
+		Use: "init", Short: "Generate the CA, keys and admin user for a secured cluster",
+		Long: `Generate the bundle that all nodes of a secured cluster share: the cluster CA, the gossip
+key and the first user. It is written to cluster.bundle in --dir. Each founding node needs
+it for its first start; later nodes can be invited instead. Anyone who has the bundle can
+act as a node, so store it like a password.
 
-The directory then also has files with which the first user connects, one for chronik
-and Java's clients and one for those that build on librdkafka.
+The directory also gets the first user's client files: one for chronik and Java clients,
+and one for clients based on librdkafka.
 
 --json prints an object with user, password, bundle, authority, client and librdkafka
 (paths of the files).`,
@@ -59,20 +62,16 @@ and Java's clients and one for those that build on librdkafka.
 				return usagef("--bootstrap: %w", err)
 			}
 			if _, err := os.Stat(secure.PathsIn(dir).Bundle); err == nil {
-				return fmt.Errorf("%s has a bundle already: nodes that use it would not know those with a new one", dir)
+				return fmt.Errorf("%s has a bundle already: choose another --dir for a new cluster, or replace the bundle with 'chronik secure rotate'", dir)
 			}
-			made, err := foundCluster(dir, admin, joined(brokers))
+			made, err := foundCluster(dir, admin, secure.Endpoint{Brokers: joined(brokers)})
 			if err != nil {
 				return err
 			}
 			if err := made.bundle.SetHosts(hostsIn(brokers)); err != nil {
 				return usagef("--bootstrap: %w", err)
 			}
-			raw, err := made.bundle.Encode()
-			if err == nil {
-				err = secure.Write(made.Bundle, raw)
-			}
-			if err != nil {
+			if err := made.bundle.Write(made.Bundle); err != nil {
 				return err
 			}
 			if asJSON {
@@ -80,13 +79,14 @@ and Java's clients and one for those that build on librdkafka.
 			}
 			text.Fprintf(cmd.OutOrStdout(), `user      %s
 password  %s
-          both are also in the files below, and nowhere else
+          the password is stored only in the two client files below
 
 nodes     chronik start --secure-bundle %s
+          for other machines, copy that file and give the path of the copy
 chronik   chronik topic list --command-config %s
 Java      the same file
 others    %s, for librdkafka
-`, made.User, made.Password, made.Bundle, made.Client, made.Librdkafka)
+`, made.User, made.Password, shellWord(made.Bundle), shellWord(made.Client), made.Librdkafka)
 			return nil
 		},
 	}
@@ -110,7 +110,20 @@ func hostsIn(addrs []string) (hosts []string) {
 
 var plainName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,100}$`)
 
-// founded is what a new locked cluster begins with.
+var plainPath = regexp.MustCompile(`^[A-Za-z0-9._/:,@+=-]+$`)
+
+// shellWord quotes a path, if necessary, for a command that the operator pastes into a shell.
+func shellWord(path string) string {
+	if plainPath.MatchString(path) {
+		return path
+	}
+	if runtime.GOOS == "windows" {
+		return `"` + path + `"`
+	}
+	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+}
+
+// founded is a generated bundle with its first user and the paths of its files.
 type founded struct {
 	bundle *secure.Bundle
 
@@ -122,23 +135,46 @@ type founded struct {
 	Librdkafka string `json:"librdkafka"`
 }
 
-// foundCluster makes a bundle, which is not written yet, and the files of its first user.
-func foundCluster(dir, admin, brokers string) (*founded, error) {
+// filesIn returns the paths of a bundle's files in dir.
+func filesIn(dir, admin string) (*founded, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err
 	}
-	f := &founded{User: admin, Password: rand.Text(), Bundle: secure.PathsIn(dir).Bundle, Authority: secure.PathsIn(dir).Authority}
-	f.Client, f.Librdkafka = filepath.Join(dir, admin+".properties"), filepath.Join(dir, admin+".librdkafka.properties")
+	return &founded{
+		User: admin, Bundle: secure.PathsIn(dir).Bundle, Authority: secure.PathsIn(dir).Authority,
+		Client: filepath.Join(dir, admin+".properties"), Librdkafka: filepath.Join(dir, admin+".librdkafka.properties"),
+	}, nil
+}
+
+// foundCluster generates a bundle and writes its client files. The caller writes the bundle last:
+// the password is stored only in the client files.
+func foundCluster(dir, admin string, to secure.Endpoint) (*founded, error) {
+	f, err := filesIn(dir, admin)
+	if err != nil {
+		return nil, err
+	}
+	f.Password = rand.Text()
 	if f.bundle, err = secure.New(admin, f.Password); err != nil {
 		return nil, err
 	}
-	if err := vfs.MkdirAllDurable(vfs.OS(), dir); err != nil {
-		return nil, err
+	return f, f.writeClientFiles(to)
+}
+
+func (f *founded) writeClientFiles(to secure.Endpoint) error {
+	if err := vfs.MkdirAllDurable(vfs.OS(), filepath.Dir(f.Bundle)); err != nil {
+		return err
 	}
-	return f, errors.Join(
+	caPath := f.Authority
+	if trusted := f.bundle.TrustFile(to); trusted != nil {
+		caPath = filepath.Join(filepath.Dir(f.Bundle), "truststore.pem")
+		if err := secure.Write(caPath, trusted); err != nil {
+			return err
+		}
+	}
+	return errors.Join(
 		secure.Write(f.Authority, f.bundle.Authority()),
-		secure.Write(f.Client, f.bundle.ClientFile(brokers, f.Password)),
-		secure.Write(f.Librdkafka, f.bundle.LibrdkafkaFile(brokers, f.Password, f.Authority)),
+		secure.Write(f.Client, f.bundle.ClientFile(to, f.Password)),
+		secure.Write(f.Librdkafka, f.bundle.LibrdkafkaFile(to, f.Password, caPath)),
 	)
 }

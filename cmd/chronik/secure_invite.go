@@ -13,15 +13,16 @@ func newSecureInvite() *cobra.Command {
 	var f adminFlags
 	var life time.Duration
 	cmd := &cobra.Command{
-		Use: "invite", Short: "Make a token with which a new node joins a locked cluster",
-		Long: `Have a node of a locked cluster make a token for one new node, and print it. Started
-with it, the new node gets the cluster's bundle from that one, and joins. It needs neither
+		Use: "invite", Short: "Issue a token with which a new node joins a secured cluster",
+		Long: `Ask a node of a secured cluster for a token, and print it. A new node that is started with
+the token fetches the cluster's bundle from that node and joins. It needs neither
 --secure-bundle nor --join.
 
-A token works once, and only while the node that made it runs. Until then it is as
-secret as the bundle. Making one needs the right to alter the cluster.
+A token works once, only while the node that issued it runs, and only until a rotation of
+the bundle begins. Until then it is as secret as the bundle. Issuing one needs ALTER on
+the cluster.
 
---json prints an object with token, addr (where the new node will ask) and expires.`,
+--json prints an object with token, addr (where the new node will connect) and expires.`,
 		Example: `  chronik secure invite --command-config chronik-data/secure/admin.properties
   chronik start --secure-token chronik-invite-…`,
 		Args: args(cobra.NoArgs),
@@ -45,6 +46,6 @@ secret as the bundle. Making one needs the right to alter the cluster.
 		},
 	}
 	f.add(cmd, "print the invitation as JSON")
-	cmd.Flags().DurationVar(&life, "for", time.Hour, "how long the token holds")
+	cmd.Flags().DurationVar(&life, "for", time.Hour, "how long the token is valid")
 	return cmd
 }

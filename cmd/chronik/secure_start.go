@@ -12,6 +12,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"chronik/actors/broker"
 	"chronik/actors/peers/invite"
 	"chronik/cluster/metafsm"
@@ -21,26 +23,26 @@ import (
 // tokenFlag is the one setting that is a secret.
 const tokenFlag = "secure-token"
 
-// redeemTimeout bounds how long a new node waits for the one that has invited it.
+// redeemTimeout bounds how long a new node waits for the node that invited it.
 const redeemTimeout = 30 * time.Second
 
-// locked tells if the settings ask for a locked node.
+// locked reports whether the settings ask for a secured node.
 func (s *settings) locked() bool { return s.secure || s.secureBundle != "" || s.secureToken != "" }
 
-// hasBundle tells if the node was locked at an earlier start.
+// hasBundle reports whether the node was secured at an earlier start.
 func (s *settings) hasBundle() bool {
 	_, err := os.Stat(secure.PathsIn(filepath.Join(s.dataDir, broker.SecureDir)).Bundle)
 	return err == nil
 }
 
-// stayLocked keeps a flag that somebody forgets from opening a node's records to all.
+// stayLocked keeps a node secured when it is restarted without its flags.
 func (s *settings) stayLocked(o *origins) {
 	if _, told := o.from["secure"]; !told && s.hasBundle() {
 		s.secure, o.from["secure"] = true, "the data directory"
 	}
 }
 
-// joinInviter has a node with a token join the one that made it, unless it is told of others.
+// joinInviter makes a node with a token join the node that issued it, unless --join is given.
 func (s *settings) joinInviter(cfg *broker.Config) error {
 	if s.secureToken == "" {
 		return nil
@@ -50,7 +52,7 @@ func (s *settings) joinInviter(cfg *broker.Config) error {
 	case err != nil:
 		return fmt.Errorf("--%s: %w", tokenFlag, err)
 	case s.secureBundle != "":
-		return fmt.Errorf("--%s takes the place of --secure-bundle: give one of them", tokenFlag)
+		return fmt.Errorf("--%s replaces --secure-bundle: give only one of them", tokenFlag)
 	case len(cfg.Join) == 0:
 		cfg.Join = []string{token.Gossip}
 	}
@@ -72,7 +74,7 @@ func (s *settings) redeem(ctx context.Context) (*secure.Bundle, error) {
 	return secure.Parse(raw)
 }
 
-// lock gives a configuration what --secure stands for, apart from what is given otherwise. The
+// lock fills in the settings that --secure implies, except those that are given explicitly. The
 // files need not exist yet.
 func (s *settings) lock(cfg *broker.Config) {
 	if !s.locked() {
@@ -99,18 +101,19 @@ func (s *settings) lock(cfg *broker.Config) {
 	cfg.AdminAccess.Login = true
 }
 
-// checkLock tells what a first start would miss, and leaves out the files that it would make.
+// checkLock returns why a secured start would fail, and clears the files that a first start would write.
 func (s *settings) checkLock(cfg *broker.Config) error {
 	if !s.locked() {
 		return nil
 	}
-	if _, err := os.Stat(secure.PathsIn(filepath.Join(cfg.DataDir, broker.SecureDir)).Clients); err == nil {
-		return nil
+	dir := filepath.Join(cfg.DataDir, broker.SecureDir)
+	if _, err := os.Stat(secure.PathsIn(dir).Clients); err == nil {
+		return s.checkLaterBundle(dir)
 	}
 	cfg.KafkaTLS, cfg.ClusterTLS, cfg.GossipKeys, cfg.AdminAccess = broker.KafkaTLS{}, broker.ClusterTLS{}, "", broker.AdminAccess{}
 	switch {
 	case s.secureToken != "":
-		return nil // to try it would use it up
+		return nil // checking the token would consume it
 	case s.secureBundle == "":
 		return s.mayFound(cfg)
 	}
@@ -118,10 +121,10 @@ func (s *settings) checkLock(cfg *broker.Config) error {
 	return err
 }
 
-// errNotAlone is why a node does not make a bundle by itself.
-var errNotAlone = errors.New("--secure alone is for a new node without others: make a bundle for all nodes with 'chronik secure init', and give it to each as --secure-bundle; or have a locked cluster invite it with 'chronik secure invite'")
+// errNotAlone rejects --secure alone on a node that must share its bundle with others.
+var errNotAlone = errors.New("--secure alone is for a new single node: generate a bundle with 'chronik secure init' and give it to each node as --secure-bundle, or invite this node into a secured cluster with 'chronik secure invite'")
 
-// mayFound tells if a node can only be the first of a new cluster.
+// mayFound returns an error unless the node can only be the first of a new cluster.
 func (s *settings) mayFound(cfg *broker.Config) error {
 	_, err := os.Stat(filepath.Join(cfg.DataDir, broker.IdentityFile))
 	if err == nil || len(cfg.Join) > 0 || cfg.Expect > 1 {
@@ -130,7 +133,7 @@ func (s *settings) mayFound(cfg *broker.Config) error {
 	return nil
 }
 
-// serveLocked is serve for a node that may have to be locked.
+// serveLocked is serve for a node that may have to be secured.
 func (s *settings) serveLocked(ctx context.Context, cfg broker.Config, out io.Writer, begin time.Time) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -140,37 +143,19 @@ func (s *settings) serveLocked(ctx context.Context, cfg broker.Config, out io.Wr
 	return serve(ctx, cfg, out, begin)
 }
 
-// makeLock makes the files of a locked node, and keeps its certificates fresh until ctx ends.
+// makeLock writes the files of a secured node, and renews its certificates until ctx ends.
 func (s *settings) makeLock(ctx context.Context, cfg *broker.Config) error {
 	if !s.locked() {
 		return nil
 	}
-	dir := filepath.Join(cfg.DataDir, broker.SecureDir)
-	var given *secure.Bundle
-	var err error
-	switch {
-	case s.hasBundle():
-	case s.secureToken != "":
-		if given, err = s.redeem(ctx); err != nil {
-			return fmt.Errorf("--%s: %w", tokenFlag, err)
-		}
-	case s.secureBundle != "":
-		if given, err = secure.Read(s.secureBundle); err != nil {
-			return fmt.Errorf("--secure-bundle: %w", err)
-		}
-	default:
-		if err := s.mayFound(cfg); err != nil {
-			return err
-		}
-		// The password is nowhere else, and so its files come before the bundle.
-		made, err := foundCluster(dir, firstAdmin, reachedAt(cfg))
-		if err != nil {
-			return err
-		}
-		given = made.bundle
-		cfg.Logger.Info().Str("file", made.Client).Msg("this node is locked: the file says how its first user connects")
+	first, err := s.firstBundle(ctx, cfg)
+	if err != nil {
+		return err
 	}
-	node, err := secure.Open(dir, given, hostsOf(cfg))
+	node, err := secure.Open(filepath.Join(cfg.DataDir, broker.SecureDir), first, hostsOf(cfg))
+	if err == nil && first == nil {
+		err = s.offerBundle(node, &cfg.Logger)
+	}
 	if err != nil {
 		return err
 	}
@@ -179,6 +164,7 @@ func (s *settings) makeLock(ctx context.Context, cfg *broker.Config) error {
 		return err
 	}
 	cfg.Bundle, cfg.FirstUser, cfg.FirstUserSeed = metafsm.Secret(bundle), node.Bundle().FirstUser(), node.Bundle().FirstUserSeed()
+	cfg.Rotation = node
 	go node.Keep(ctx, func(err error) {
 		if err != nil {
 			cfg.Logger.Error().Err(err).Msg("the node's certificates could not be renewed")
@@ -189,15 +175,113 @@ func (s *settings) makeLock(ctx context.Context, cfg *broker.Config) error {
 	return nil
 }
 
-// reachedAt returns the address that clients on this machine connect to.
-func reachedAt(cfg *broker.Config) string {
-	l := cfg.Listeners[0]
-	addr := cmp.Or(l.Advertise, l.Addr)
-	host, port, err := net.SplitHostPort(addr)
-	if ip := net.ParseIP(host); err == nil && (host == "" || ip != nil && ip.IsUnspecified()) {
-		return net.JoinHostPort("localhost", port)
+// firstBundle returns the bundle for a node's first secured start, and nil at later starts.
+func (s *settings) firstBundle(ctx context.Context, cfg *broker.Config) (*secure.Bundle, error) {
+	switch {
+	case s.hasBundle():
+		return nil, nil
+	case s.secureToken != "":
+		given, err := s.redeem(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("--%s: %w", tokenFlag, err)
+		}
+		return given, nil
+	case s.secureBundle != "":
+		given, err := secure.Read(s.secureBundle)
+		if err != nil {
+			return nil, fmt.Errorf("--secure-bundle: %w", err)
+		}
+		return given, nil
 	}
-	return addr
+	if err := s.mayFound(cfg); err != nil {
+		return nil, err
+	}
+	dir := filepath.Join(cfg.DataDir, broker.SecureDir)
+	to, err := firstUserEndpoint(cfg, secure.PathsIn(dir))
+	if err != nil {
+		return nil, err
+	}
+	made, err := foundCluster(dir, firstAdmin, to)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Logger.Info().Str("file", made.Client).Msg("this node is secured; the file has the first user's client settings")
+	return made.bundle, nil
+}
+
+// offerBundle handles --secure-bundle and --secure-token on a node that already has a bundle.
+// A successor begins a rotation, and an unrelated bundle is an error.
+func (s *settings) offerBundle(node *secure.Node, log *zerolog.Logger) error {
+	if s.secureToken != "" {
+		log.Warn().Msg("--" + tokenFlag + " is ignored because the data directory already has a bundle; to replace that, see 'chronik secure rotate'")
+	}
+	given, err := s.laterBundle()
+	if given != nil {
+		err = node.Offer(given)
+	}
+	switch {
+	case err == nil:
+		return node.Sync()
+	case given == nil, errors.Is(err, secure.ErrReplaced):
+		log.Warn().Err(err).Str("file", s.secureBundle).Msg("--secure-bundle is ignored; the node uses the bundle in its data directory")
+		return nil
+	}
+	return fmt.Errorf("--secure-bundle %s: %w", s.secureBundle, err)
+}
+
+// laterBundle reads --secure-bundle after the first start, when its file may have been deleted.
+func (s *settings) laterBundle() (*secure.Bundle, error) {
+	if s.secureBundle == "" {
+		return nil, nil
+	}
+	given, err := secure.Read(s.secureBundle)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	return given, err
+}
+
+// checkLaterBundle returns the error with which offerBundle would stop a start.
+func (s *settings) checkLaterBundle(dir string) error {
+	node, err := secure.Load(dir)
+	if err != nil {
+		return err
+	}
+	if given, _ := s.laterBundle(); given != nil { // an unreadable file is only a warning
+		if err := node.Check(given); err != nil && !errors.Is(err, secure.ErrReplaced) {
+			return fmt.Errorf("--secure-bundle %s: %w", s.secureBundle, err)
+		}
+	}
+	return nil
+}
+
+// firstUserEndpoint returns how the first user connects from this machine: to the first SASL_SSL
+// listener, or else to the first one that comes closest to it.
+func firstUserEndpoint(cfg *broker.Config, files secure.Paths) (secure.Endpoint, error) {
+	preferred := []string{broker.ProtocolTLSLogin, broker.ProtocolLogin, broker.ProtocolTLS}
+	rank := func(l broker.Listener) int {
+		if i := slices.Index(preferred, cmp.Or(l.Protocol, l.Name)); i >= 0 {
+			return i
+		}
+		return len(preferred)
+	}
+	l := slices.MinFunc(cfg.Listeners, func(a, b broker.Listener) int { return rank(a) - rank(b) })
+	to := secure.Endpoint{Brokers: cmp.Or(l.Advertise, l.Addr), Protocol: "PLAINTEXT"}
+	if i := rank(l); i < len(preferred) {
+		to.Protocol = preferred[i]
+	}
+	host, port, err := net.SplitHostPort(to.Brokers)
+	if ip := net.ParseIP(host); err == nil && (host == "" || ip != nil && ip.IsUnspecified()) {
+		to.Brokers = net.JoinHostPort("localhost", port)
+	}
+	for _, own := range []string{cfg.KafkaTLS.Cert, cfg.AdminAccess.Cert} {
+		if own != "" && own != files.Clients {
+			if err := to.Trust(own); err != nil {
+				return to, fmt.Errorf("read the node's own certificate: %w", err)
+			}
+		}
+	}
+	return to, nil
 }
 
 // hostsOf returns the names and addresses by which others reach the node.

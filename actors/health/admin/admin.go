@@ -36,6 +36,8 @@ type Options struct {
 	CanStop func(ctx context.Context, q StopQuery) (*StopCheck, error)
 	// Invite creates an invitation with the given lifetime.
 	Invite func(life time.Duration) (*Invitation, error)
+	// Rotation returns the progress of all nodes in replacing the bundle.
+	Rotation func(ctx context.Context) (*Rotation, error)
 	// Policies shows and changes the access policy.
 	Policies Policies
 	// Chaos returns the fault injector, or why it is unavailable. If Chaos is nil,

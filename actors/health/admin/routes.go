@@ -65,6 +65,7 @@ func (a api) routes() []route {
 		{get, "/api/v1/compare", describe, noBody, auditRejections, a.compare},
 		{post, "/api/v1/cluster/{action}", alter, requestBytesMax, auditBody, a.change},
 		{post, "/api/v1/invitations", alter, requestBytesMax, auditBody, a.invite},
+		{get, "/api/v1/rotation", describe, noBody, auditRejections, a.rotation},
 		{get, "/api/v1/policy", describe, noBody, auditRejections, a.policy},
 		{post, "/api/v1/policy", alter, requestBytesMax, auditBody, a.changePolicy},
 

@@ -42,6 +42,13 @@ func (b *Book) Issue(links, gossip string, gift []byte, now time.Time, life time
 	return t, nil
 }
 
+// Clear cancels all invitations.
+func (b *Book) Clear() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	clear(b.open)
+}
+
 // Take returns the answer for who names an invitation, and forgets that. It is nil if there is none.
 func (b *Book) Take(name link.Ticket, now time.Time) []byte {
 	b.mu.Lock()

@@ -9,19 +9,21 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/hex"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"math/big"
+	"slices"
 	"time"
 
 	"chronik/cluster/metafsm"
 	"chronik/protocol/scram"
 )
 
-// Bundle is what the nodes of a locked cluster have in common. As a file it has three PEM
-// blocks: the authority's certificate, its key, and a JSON object with the rest.
+// Bundle holds the secrets that all nodes of a secured cluster share. Its file has three PEM
+// blocks: the CA certificate, the CA key, and a JSON object with the rest.
 type Bundle struct {
 	authority *x509.Certificate
 	key       *ecdsa.PrivateKey
@@ -34,6 +36,14 @@ type rest struct {
 	Keys      []keys `json:"keys"`       // of the first user's password
 	// Hosts are in the certificate of every node. Earlier versions ignore them.
 	Hosts []string `json:"hosts,omitempty"`
+	// Former are the bundles that this one replaces, oldest first.
+	Former []former `json:"former,omitempty"`
+}
+
+// former is what a bundle remembers of a predecessor. None of it authenticates anything.
+type former struct {
+	Fingerprint string `json:"fingerprint"`
+	Seed        []byte `json:"seed"` // decrypts the users in backups of its time
 }
 
 type keys struct {
@@ -57,7 +67,7 @@ const (
 	skew = time.Hour
 )
 
-// New makes the bundle of a new cluster whose first user has that name and password.
+// New generates the bundle of a new cluster whose first user has the given name and password.
 func New(admin, password string) (*Bundle, error) {
 	b := &Bundle{rest: rest{GossipKey: make([]byte, 32), Admin: admin}}
 	rand.Read(b.rest.GossipKey)
@@ -76,8 +86,9 @@ func New(admin, password string) (*Bundle, error) {
 		return nil, err
 	}
 	now := time.Now()
+	// The subject is unique because clients trust two of these CAs during a rotation.
 	template := &x509.Certificate{
-		SerialNumber: serial(), Subject: pkix.Name{CommonName: "authority of a chronik cluster"}, IsCA: true, BasicConstraintsValid: true,
+		SerialNumber: serial(), Subject: pkix.Name{CommonName: "Chronik cluster CA " + rand.Text()[:8]}, IsCA: true, BasicConstraintsValid: true,
 		MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign, NotBefore: now.Add(-skew), NotAfter: now.Add(authorityLife),
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &b.key.PublicKey, b.key)
@@ -88,13 +99,44 @@ func New(admin, password string) (*Bundle, error) {
 	return b, err
 }
 
+// Successor generates the bundle that replaces b. It keeps the first user's name and the hosts.
+func (b *Bundle) Successor(password string) (*Bundle, error) {
+	next, err := New(b.rest.Admin, password)
+	if err != nil {
+		return nil, err
+	}
+	next.rest.Hosts = b.rest.Hosts
+	next.rest.Former = append(slices.Clone(b.rest.Former), former{b.Fingerprint(), []byte(b.FirstUserSeed())})
+	return next, nil
+}
+
+// Fingerprint identifies the bundle by its CA certificate. It is not secret.
+func (b *Bundle) Fingerprint() string {
+	sum := sha256.Sum256(b.authority.Raw)
+	return hex.EncodeToString(sum[:16])
+}
+
+// Succeeds reports whether b is the direct successor of old.
+func (b *Bundle) Succeeds(old *Bundle) bool {
+	n := len(b.rest.Former)
+	return n > 0 && b.rest.Former[n-1].Fingerprint == old.Fingerprint()
+}
+
+// replaces reports whether old is any of b's predecessors.
+func (b *Bundle) replaces(old *Bundle) bool {
+	return slices.ContainsFunc(b.rest.Former, func(f former) bool { return f.Fingerprint == old.Fingerprint() })
+}
+
+// CA returns the CA certificate.
+func (b *Bundle) CA() *x509.Certificate { return b.authority }
+
 func serial() *big.Int {
 	n, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120)) // never fails
 	return n.Add(n, big.NewInt(1))
 }
 
-// errNoBundle is why a file cannot be used. What is in it is not quoted.
-var errNoBundle = errors.New("this is not the bundle that 'chronik secure init' has made")
+// errNoBundle rejects a file without quoting its content, which may be secret.
+var errNoBundle = errors.New("the file is incomplete, or not the bundle that 'chronik secure init' or 'chronik secure rotate' wrote")
 
 // Parse reads what Encode has written.
 func Parse(raw []byte) (*Bundle, error) {
@@ -150,7 +192,7 @@ func (b *Bundle) Encode() ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// Authority returns the authority's certificate as PEM, which clients have to trust.
+// Authority returns the CA certificate as PEM. Clients must trust it.
 func (b *Bundle) Authority() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: certBlock, Bytes: b.authority.Raw})
 }
@@ -165,8 +207,8 @@ func (b *Bundle) FirstUser() (out []metafsm.Credential) {
 	return out
 }
 
-// FirstUserSeed returns the secret by which nodes with this bundle see that a cluster's first user
-// comes from it.
+// FirstUserSeed returns the seed that the metadata store with the first user. It shows that the
+// user comes from this bundle.
 func (b *Bundle) FirstUserSeed() metafsm.Secret {
 	seed := hmac.New(sha256.New, b.rest.GossipKey)
 	seed.Write([]byte("first user"))
@@ -186,7 +228,7 @@ func (b *Bundle) SetHosts(hosts []string) error {
 // Admin returns the name of the first user.
 func (b *Bundle) Admin() string { return b.rest.Admin }
 
-// nodeLife is how long a node's certificates hold. They are renewed after half of that.
+// nodeLife is how long a node's certificates are valid. They are renewed after half of that.
 const nodeLife = 90 * 24 * time.Hour
 
 // issue returns a certificate with its key as PEM, for a node with these names.
@@ -201,7 +243,7 @@ func (b *Bundle) issue(hosts names) ([]byte, error) {
 		end = b.authority.NotAfter
 	}
 	if !now.Before(end) {
-		return nil, fmt.Errorf("the cluster's authority has expired at %s: make a new bundle", end.UTC().Format(time.DateTime))
+		return nil, fmt.Errorf("the cluster CA expired at %s: generate a new bundle", end.UTC().Format(time.DateTime))
 	}
 	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
 		SerialNumber: serial(), Subject: pkix.Name{CommonName: "chronik node"}, NotBefore: now.Add(-skew), NotAfter: end,

@@ -1,6 +1,6 @@
-// Package secure locks clusters: a [Bundle] has all that their nodes have in common, an
-// authority above all, and a [Node] makes its certificates with it and renews them.
+// Package secure generates and stores the secrets of a secured cluster. A [Bundle] holds what all
+// nodes share, above all the cluster CA. A [Node] issues and renews its own certificates with it,
+// and keeps its phase of a rotation.
 //
-// Whoever has a bundle can make certificates for nodes. It is in one file on each node, and in
-// no log, output or metric.
+// Anyone who has a bundle can issue node certificates. It appears in no log, output or metric.
 package secure

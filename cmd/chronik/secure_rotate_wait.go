@@ -1,0 +1,167 @@
+package main
+
+import (
+	"context"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"chronik/actors/health/admin"
+	"chronik/actors/peers/rotation"
+	"chronik/cmd/chronik/access"
+	"chronik/protocol/text"
+)
+
+// rotatePollInterval is the time between two requests for the progress of a rotation.
+const rotatePollInterval = time.Second
+
+// await polls the admin API until all nodes have the successor as their bundle.
+func (f *rotateFlags) await(ctx context.Context, s *successor, progress io.Writer) error {
+	addrs, err := f.addresses()
+	if err != nil {
+		return err
+	}
+	clients, err := f.clients(s)
+	if err != nil {
+		return &usageError{err}
+	}
+	ctx, cancel := context.WithTimeout(ctx, f.timeout)
+	defer cancel()
+	waiting, confirming := "the first response of "+strings.Join(addrs, ", "), false
+	for {
+		status, err := f.status(ctx, addrs, clients)
+		now := ""
+		if err != nil {
+			now = "the admin API: " + sentence(err)
+		} else {
+			now = waitsFor(status, s.Fingerprint)
+		}
+		switch {
+		case now == "" && confirming:
+			printNotRotated(progress, status)
+			return nil
+		case now == "": // the old CA must not vouch for the end of its own rotation
+			clients, confirming = clients[1:], true
+			continue
+		case now != waiting && ctx.Err() == nil:
+			waiting = now
+			text.Fprintf(progress, "waiting for %s\n", waiting)
+		}
+		select {
+		case <-time.After(rotatePollInterval):
+		case <-ctx.Done():
+			return fmt.Errorf("the rotation is not complete: waiting for %s. The nodes continue on their own; run the same command to wait again", waiting)
+		}
+	}
+}
+
+// clients returns the ways to reach the admin API in the course of a rotation. Only the first one
+// trusts the old CA, and it never sends the new password.
+func (f *rotateFlags) clients(s *successor) ([]*access.Client, error) {
+	if !f.access.given() && os.Getenv(envPrefix+"COMMAND_CONFIG")+os.Getenv(envPrefix+"PROFILE") == "" {
+		f.access.config = s.Client
+		if _, err := os.Stat(f.oldClientFile(s)); err == nil {
+			f.access.config = f.oldClientFile(s)
+		}
+	}
+	given, err := f.access.read()
+	if err != nil {
+		return nil, err
+	}
+	var old *x509.Certificate
+	if s.bundle.Succeeds(s.old) {
+		old = s.old.CA()
+	}
+	renewed := maps.Clone(given)
+	renewed[access.User], renewed[access.Password] = s.User, s.Password
+	first := (*x509.Certificate)(nil)
+	if given[access.Password] == s.Password {
+		first = old
+	}
+	var clients []*access.Client
+	for _, way := range []struct {
+		settings access.Settings
+		drop     *x509.Certificate
+	}{{given, first}, {renewed, old}, {given, old}} {
+		c, err := way.settings.ClientTrusting(s.bundle.CA(), way.drop)
+		if err != nil {
+			return nil, err
+		}
+		clients = append(clients, c)
+	}
+	return clients, nil
+}
+
+// status returns the first response that any client gets from any address, or the first error.
+func (f *rotateFlags) status(ctx context.Context, addrs []string, clients []*access.Client) (*admin.Rotation, error) {
+	var first error
+	for _, addr := range addrs {
+		for _, c := range clients {
+			one := f.adminFlags
+			one.addr, one.access.made = addr, c
+			var status admin.Rotation
+			err := one.get(ctx, "/api/v1/rotation", &status)
+			if err == nil {
+				return &status, nil
+			}
+			if first == nil {
+				first = err
+			}
+		}
+	}
+	return nil, first
+}
+
+// waitsFor describes the nodes that hold up the rotation to a bundle: those with a problem, and
+// those in the earliest phase. It is empty when all nodes have finished.
+func waitsFor(status *admin.Rotation, bundle string) string {
+	if len(status.Nodes) == 0 {
+		return "the cluster's list of nodes"
+	}
+	phases := []string{rotation.TrustBoth.String(), rotation.UseNew.String(), rotation.DropOld.String()}
+	rank := func(n admin.RotationNode) int {
+		switch bundle {
+		case n.Bundle:
+			return len(phases)
+		case n.Next:
+			return slices.Index(phases, n.Phase)
+		}
+		return -1
+	}
+	earliest := rank(slices.MinFunc(status.Nodes, func(a, b admin.RotationNode) int { return rank(a) - rank(b) }))
+	var lines []string
+	for _, n := range status.Nodes {
+		if n.Bundle == bundle || rank(n) > earliest && n.Problem == "" {
+			continue
+		}
+		state := "is in phase " + n.Phase
+		switch {
+		case n.Phase == admin.PhaseUnknown:
+			state = "does not respond (start it, or remove it with 'chronik cluster remove')"
+		case n.Next != bundle:
+			state = "does not have the new bundle"
+		}
+		if n.Problem != "" {
+			state += ": " + n.Problem
+		}
+		lines = append(lines, fmt.Sprintf("node %d (%s), which %s", n.ID, n.Label, state))
+	}
+	return strings.Join(lines, "; ")
+}
+
+func printNotRotated(out io.Writer, status *admin.Rotation) {
+	if !status.FirstUser {
+		text.Fprintf(out, "no password was changed, because the cluster had users before it got a bundle: skip step 3, and use 'chronik user passwd'\n")
+	}
+	for _, n := range status.Nodes {
+		if len(n.NotRotated) > 0 {
+			text.Fprintf(out, "node %d (%s) uses your own files for %s: they were not rotated; replace them if they are compromised\n",
+				n.ID, n.Label, strings.Join(n.NotRotated, ", "))
+		}
+	}
+}

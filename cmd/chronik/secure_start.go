@@ -266,7 +266,7 @@ func firstUserEndpoint(cfg *broker.Config, files secure.Paths) (secure.Endpoint,
 		return len(preferred)
 	}
 	l := slices.MinFunc(cfg.Listeners, func(a, b broker.Listener) int { return rank(a) - rank(b) })
-	to := secure.Endpoint{Brokers: cmp.Or(l.Advertise, l.Addr), Protocol: "PLAINTEXT"}
+	to := secure.Endpoint{Brokers: cmp.Or(l.Advertise, l.Addr), Protocol: "PLAINTEXT", Mechanisms: cfg.Login.Mechanisms}
 	if i := rank(l); i < len(preferred) {
 		to.Protocol = preferred[i]
 	}

@@ -14,6 +14,8 @@ import (
 type Endpoint struct {
 	Brokers  string
 	Protocol string // Kafka's security.protocol; default SASL_SSL
+	// Mechanisms are the enabled SASL mechanisms; default all.
+	Mechanisms []string
 	// trusted is PEM that the client trusts in addition to the cluster CA.
 	trusted []byte
 }
@@ -34,6 +36,12 @@ func (e *Endpoint) header() string {
 	return fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=%s\n", e.Brokers, cmp.Or(e.Protocol, "SASL_SSL"))
 }
 
+// mechanism returns the first of the preferred mechanisms that is enabled.
+func (e *Endpoint) mechanism(preferred ...string) string {
+	at := slices.IndexFunc(preferred, func(m string) bool { return slices.Contains(e.Mechanisms, m) })
+	return preferred[max(at, 0)]
+}
+
 // ClientFile returns the first user's properties file for Java clients and chronik commands.
 // It refers to no other file.
 func (b *Bundle) ClientFile(to Endpoint, password string) []byte {
@@ -48,11 +56,16 @@ ssl.truststore.certificates=%s
 // LibrdkafkaFile returns the same settings for clients based on librdkafka, which read the
 // trusted certificates from the file at caPath.
 func (b *Bundle) LibrdkafkaFile(to Endpoint, password, caPath string) []byte {
-	return fmt.Appendf(nil, `%ssasl.mechanisms=SCRAM-SHA-512
+	mechanism := to.mechanism("SCRAM-SHA-512", "SCRAM-SHA-256")
+	if cmp.Or(to.Protocol, "SASL_SSL") == "SASL_SSL" {
+		// SCRAM fails with librdkafka before 2.6.1, which repeats its nonce. TLS protects the password.
+		mechanism = to.mechanism("PLAIN", "SCRAM-SHA-512", "SCRAM-SHA-256")
+	}
+	return fmt.Appendf(nil, `%ssasl.mechanisms=%s
 sasl.username=%s
 sasl.password=%s
 ssl.ca.location=%s
-`, to.header(), b.rest.Admin, password, caPath)
+`, to.header(), mechanism, b.rest.Admin, password, caPath)
 }
 
 // TrustFile returns the cluster CA with the operator's own certificates, or nil if there are none.

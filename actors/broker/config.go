@@ -16,7 +16,6 @@ import (
 
 	"chronik/actors/chaos"
 	"chronik/actors/peers/rotation"
-	"chronik/actors/serve/login"
 	"chronik/cluster/metafsm"
 	"chronik/wal/partlog"
 	"chronik/wal/vfs"
@@ -260,7 +259,7 @@ func (c *Config) EnsureDefaults() {
 		c.Listeners[i].ensureProtocol()
 	}
 	if len(c.Login.Mechanisms) == 0 {
-		c.Login.Mechanisms = login.Mechanisms()
+		c.Login.Mechanisms = c.Login.defaultMechanisms()
 	}
 	if c.Expect == 0 && len(c.Join) == 0 {
 		c.Expect = 1

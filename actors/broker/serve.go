@@ -92,7 +92,7 @@ func (b *Broker) serveKafka() {
 	})
 	b.servers.handler = h
 	metrics := conn.NewMetrics(b.registry)
-	gate := login.New(login.Options{Next: h, Image: b.node.Image.Load, Mechanisms: b.cfg.Login.Mechanisms, Lifetime: b.cfg.Login.Lifetime, Audit: b.audit})
+	gate := login.New(login.Options{Next: h, Image: b.node.Image.Load, Mechanisms: b.cfg.Login.Mechanisms, Tokens: b.tokens, Lifetime: b.cfg.Login.Lifetime, Audit: b.audit})
 	for i, ln := range b.servers.kafkaLns {
 		l, handler := &b.cfg.Listeners[i], conn.Handler(h)
 		if l.asksForLogin() {

@@ -1,6 +1,7 @@
 // Command clients runs the client checklist with one Go client library:
 //
 //	clients franz-go|kafka-go|sarama
+//	clients oauth
 //	clients topic create NAME PARTITIONS
 //	clients topic delete NAME
 //	clients topic stored NAME RECORDS
@@ -56,6 +57,8 @@ func run(ctx context.Context, args []string) error {
 			return err
 		}
 		return check(ctx, c)
+	case "oauth":
+		return checkOAuth(ctx, addr)
 	case "topic":
 		return topic(ctx, addr, args[1:])
 	}

@@ -35,7 +35,7 @@ func TestSecureNode(t *testing.T) {
 	n.chronik(t, "", with("doctor", "check", admin)...).ok(t)
 	n.chronik(t, "", "doctor", "ready", admin).ok(t)
 	n.chronik(t, "", "topic", "list").fails(t, exitFailure, "see --tls")
-	n.chronik(t, "", "cluster", "status", admin).fails(t, exitFailure, "requires TLS")
+	n.chronik(t, "", "cluster", "status", admin).fails(t, exitFailure, "use https, or --tls")
 	n.chronik(t, "", "cluster", "status", admin, "--tls-ca", filepath.Join(dir, "secure", "ca.pem")).fails(t, exitFailure, "--sasl-user")
 	require.Zero(t, n.stop(t, syscall.SIGTERM))
 	require.NotContains(t, n.log.String(), password)

@@ -135,3 +135,20 @@ func TestFirstUserFilesMatchTheListener(t *testing.T) {
 		require.NotRegexp(t, "(?s)BEGIN CERT.*BEGIN CERT", string(ca), "peers are authenticated by the cluster CA alone")
 	}
 }
+
+// Goal: a repeated command still distrusts the old CA when --bundle has become the successor.
+func TestRepeatedRotateKnowsTheOldCA(t *testing.T) {
+	t.Parallel()
+	old, dir := initBundle(t), t.TempDir()
+	next := successorOf(t, old.Bundle, dir)
+	before, err := secure.Read(old.Bundle)
+	require.NoError(t, err)
+	after, err := secure.Read(next.Bundle)
+	require.NoError(t, err)
+	require.NoError(t, after.Write(old.Bundle))
+	s, err := (&rotateFlags{bundle: old.Bundle, dir: dir}).prepare()
+	require.NoError(t, err)
+	ca, err := s.oldCA()
+	require.NoError(t, err)
+	require.True(t, ca.Equal(before.CA()))
+}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"io"
 	"maps"
@@ -73,13 +74,13 @@ func (f *rotateFlags) clients(s *successor) ([]*access.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	var old *x509.Certificate
-	if s.bundle.Succeeds(s.old) {
-		old = s.old.CA()
+	old, err := s.oldCA()
+	if err != nil {
+		return nil, err
 	}
 	renewed := maps.Clone(given)
 	renewed[access.User], renewed[access.Password] = s.User, s.Password
-	first := (*x509.Certificate)(nil)
+	var first *x509.Certificate
 	if given[access.Password] == s.Password {
 		first = old
 	}
@@ -95,6 +96,23 @@ func (f *rotateFlags) clients(s *successor) ([]*access.Client, error) {
 		clients = append(clients, c)
 	}
 	return clients, nil
+}
+
+// oldCA returns the CA that the successor replaces. If --bundle is that of a node that has
+// finished, only the file with both CAs still has it.
+func (s *successor) oldCA() (*x509.Certificate, error) {
+	if s.bundle.Succeeds(s.old) {
+		return s.old.CA(), nil
+	}
+	raw, err := os.ReadFile(s.Authorities)
+	if err != nil {
+		return nil, err
+	}
+	block, _ := pem.Decode(raw)
+	if block == nil {
+		return nil, fmt.Errorf("%s has no certificate: give the old bundle as --bundle", s.Authorities)
+	}
+	return x509.ParseCertificate(block.Bytes)
 }
 
 // status returns the first response that any client gets from any address, or the first error.

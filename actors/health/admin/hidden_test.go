@@ -62,6 +62,7 @@ func namesEverywhere() Options {
 		Cluster:   func(context.Context) (*Cluster, error) { return cluster, nil },
 		CanStop:   func(context.Context, StopQuery) (*StopCheck, error) { return &StopCheck{}, nil },
 		Chaos:     func() (Chaos, error) { return faultyNode{}, nil },
+		Rotation:  func(context.Context) (*Rotation, error) { return &Rotation{}, nil },
 		Diagnosis: func() (*Diagnosis, error) { return &Diagnosis{Findings: findings}, nil },
 		Overview:  func(context.Context) (*Overview, error) { return overview, nil },
 		Topics:    func(context.Context) ([]Topic, error) { return []Topic{{Name: "secret"}, {Name: "orders"}}, nil },

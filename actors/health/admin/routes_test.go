@@ -47,7 +47,7 @@ func TestEveryRouteChecksItsPermission(t *testing.T) {
 	readable := map[string]bool{
 		"GET /{$}": true, "GET /metrics": true, "GET /api/v1/cluster": true, "GET /api/v1/cluster/can-stop": true,
 		"GET /api/v1/doctor": true, "GET /api/v1/overview": true, "GET /api/v1/topics": true, "GET /api/v1/compare": true,
-		"GET /api/v1/chaos": true, "GET /api/v1/policy": true,
+		"GET /api/v1/chaos": true, "GET /api/v1/policy": true, "GET /api/v1/rotation": true,
 	}
 	const served = http.StatusTeapot
 	routes := api{}.routes()

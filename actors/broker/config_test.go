@@ -18,7 +18,11 @@ func TestEachFieldOfTheConfigIsUsed(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("*.go")
 	require.NoError(t, err)
-	used := map[string]bool{"AdvertiseKafkaAddr": true} // becomes a part of Listeners
+	used := map[string]bool{
+		"AdvertiseKafkaAddr": true, // becomes a part of Listeners
+		"AuditLog":           true, // read through Config.auditOptions
+		"TLSMinVersion":      true, // read through Config.tlsMinVersion
+	}
 	for _, name := range files {
 		if name == "config.go" || strings.HasSuffix(name, "_test.go") {
 			continue

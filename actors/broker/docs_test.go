@@ -47,7 +47,8 @@ func TestManualNamesWhatExists(t *testing.T) {
 	root := filepath.Join("..", "..")
 	for page, text := range manual(t, root) {
 		for _, m := range codeSpan.FindAllStringSubmatch(text, -1) {
-			if repoPath.MatchString(m[1]) {
+			// The product's default directories are named chronik-data, chronik-secure and so on.
+			if repoPath.MatchString(m[1]) && !strings.HasPrefix(m[1], "chronik-") {
 				_, err := os.Stat(filepath.Join(root, m[1]))
 				require.NoError(t, err, "%s names `%s`", page, m[1])
 			}

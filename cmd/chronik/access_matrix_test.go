@@ -232,7 +232,8 @@ func (c *matrixCluster) callers() (all []matrixCaller) {
 func (c matrixCaller) topics(t *testing.T) (names []string) {
 	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), c.broker)
 	if err != nil {
-		return nil // The node may not have applied the user yet.
+		t.Log(c.name, err) // The node may not have applied the user yet.
+		return nil
 	}
 	for _, topic := range resp.Topics {
 		names = append(names, *topic.Topic)

@@ -102,7 +102,7 @@ func (l *Log) Refused(c *conn.Conn, api protocol.APIKey, op kmsg.ACLOperation, k
 // AutoCreated records the attempt to create a topic because a client asked for it. err is nil if
 // the topic was created.
 func (l *Log) AutoCreated(r *conn.Request, topic string, err *kerr.Error) {
-	if l == nil || err == kerr.TopicAlreadyExists { //nolint:errorlint // the codes are singletons
+	if l == nil || err == kerr.TopicAlreadyExists {
 		return
 	}
 	created := item{text: "create topic " + topic}

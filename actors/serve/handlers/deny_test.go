@@ -47,11 +47,11 @@ func fill(v reflect.Value, id metafsm.TopicID) {
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		fill(v.Index(0), id)
 	case kind == reflect.Struct:
-		if d, ok := v.Addr().Interface().(interface{ Default() }); ok {
+		if d, ok := reflect.TypeAssert[interface{ Default() }](v.Addr()); ok {
 			d.Default()
 		}
-		for i := range v.NumField() {
-			fill(v.Field(i), id)
+		for _, field := range v.Fields() {
+			fill(field, id)
 		}
 	}
 }

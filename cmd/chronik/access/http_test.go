@@ -22,7 +22,7 @@ func plainAdmin(t *testing.T) (url string, requests *atomic.Int32) {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
-		io.Copy(w, r.Body) //nolint:errcheck // the test checks what arrives
+		io.Copy(w, r.Body)
 	}))
 	t.Cleanup(s.Close)
 	return s.URL, requests

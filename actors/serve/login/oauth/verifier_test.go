@@ -95,8 +95,11 @@ func TestInvalidTokensAreRejected(t *testing.T) {
 		require.Zero(t, id)
 	}
 	for _, c := range []claims{
-		{"exp": at(-20 * time.Second)}, {"nbf": at(20 * time.Second)}, {"iat": nil},
-		{"aud": []string{"other", oauthtest.Audience}}, {"groups": strings.Repeat("g", 47<<10)},
+		{"exp": at(-20 * time.Second)},
+		{"nbf": at(20 * time.Second)},
+		{"iat": nil},
+		{"aud": []string{"other", oauthtest.Audience}},
+		{"groups": strings.Repeat("g", 47<<10)},
 	} {
 		require.NoError(t, verify(t, v, i.Token("alice", c)))
 	}

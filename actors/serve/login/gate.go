@@ -30,7 +30,7 @@ func Mechanisms() []string {
 
 // Options configure a [Gate].
 type Options struct {
-	// Next serves who has logged in, and ApiVersions before that.
+	// Next serves authenticated clients, and ApiVersions before authentication.
 	Next conn.Handler
 	// Image returns the metadata with the users.
 	Image func() *metafsm.Image
@@ -38,17 +38,17 @@ type Options struct {
 	Mechanisms []string
 	// Tokens verifies the tokens of OAUTHBEARER. If it is nil, that mechanism is not offered.
 	Tokens *oauth.Verifier
-	// Lifetime is how long a login lasts; 0: as long as the connection.
+	// Lifetime is the time until a client must re-authenticate; 0 means never.
 	Lifetime time.Duration
-	// FailureDelay is how long a failed login waits for its answer at least. 0 means 100 ms.
+	// FailureDelay is the minimum delay of a rejection. 0 means 100 ms.
 	FailureDelay time.Duration
 	// Audit receives successful and failed authentications. It may be nil.
 	Audit *audit.Log
-	// Now is the clock; nil is the machine's.
+	// Now returns the current time; nil means time.Now.
 	Now func() time.Time
 }
 
-// Gate is the handler of listeners that ask for a login.
+// Gate is the handler of SASL listeners.
 type Gate struct {
 	opts     Options
 	hasher   *hasher
@@ -69,25 +69,25 @@ func New(opts Options) *Gate {
 	return &Gate{opts: opts, hasher: newHasher()}
 }
 
-// stage is how far a client has come.
+// stage is the state of a connection's SASL exchange.
 type stage uint8
 
 const (
-	asksVersions stage = iota // or shakes hands
-	shakesHands
-	proves
-	isIn
+	initial stage = iota // expects ApiVersions or SaslHandshake
+	awaitsHandshake
+	authenticating
+	authenticated
 )
 
 // session is the state of a connection.
 type session struct {
 	stage     stage
-	bare      bool // tokens come without requests around them
+	bare      bool // tokens have no request header, as after SaslHandshake v0
 	mechanism string
 	exchange  *scramExchange // in flight; nil before the first message
 	rejected  error          // why the token was rejected, until the client acknowledges that
 
-	// Once the client is in. A later login must be the same.
+	// Set by the first authentication. Re-authentication must use the same user and mechanism.
 	user, by string
 	since    time.Time
 	expires  time.Time // zero: never
@@ -105,9 +105,9 @@ type identity struct {
 	revoked func() error
 }
 
-// errState ends connections of clients that do not keep to the order.
+// errState closes a connection whose request does not fit its stage.
 func errState(r *conn.Request) error {
-	return &conn.ProtocolError{Err: fmt.Errorf("%v is not what follows in a login", r.Header.Key)}
+	return &conn.ProtocolError{Err: fmt.Errorf("%v is not allowed at this stage of SASL authentication", r.Header.Key)}
 }
 
 // Serve implements conn.Handler.
@@ -117,7 +117,7 @@ func (g *Gate) Serve(r *conn.Request) error {
 		s = &session{}
 		r.Conn.Session = s
 	}
-	if s.stage == isIn && s.expires.IsZero() {
+	if s.stage == authenticated && s.expires.IsZero() {
 		return g.opts.Next.Serve(r)
 	}
 	return g.serve(s, r)
@@ -126,25 +126,25 @@ func (g *Gate) Serve(r *conn.Request) error {
 func (g *Gate) serve(s *session, r *conn.Request) error {
 	key := r.Header.Key
 	switch s.stage {
-	case isIn:
+	case authenticated:
 		if key == protocol.SaslHandshake {
-			return g.shakeHands(s, r)
+			return g.handshake(s, r)
 		}
 		if g.opts.Now().After(s.expires) {
-			return &conn.RefusalError{Err: fmt.Errorf("the login of user %s is over", s.user)}
+			return &conn.RefusalError{Err: fmt.Errorf("the session of user %s has expired", s.user)}
 		}
 		return g.opts.Next.Serve(r)
-	case asksVersions, shakesHands:
+	case initial, awaitsHandshake:
 		switch {
 		case key == protocol.SaslHandshake:
-			return g.shakeHands(s, r)
-		case key == protocol.ApiVersions && s.stage == asksVersions:
+			return g.handshake(s, r)
+		case key == protocol.ApiVersions && s.stage == initial:
 			if r.Header.Version <= apiVersionsMax {
-				s.stage = shakesHands // a newer version is told which ones there are, and asks again
+				s.stage = awaitsHandshake // after an unsupported version, the client retries with a supported one
 			}
 			return g.opts.Next.Serve(r)
 		}
-	case proves:
+	case authenticating:
 		if key == protocol.SaslAuthenticate {
 			return g.authenticate(s, r)
 		}
@@ -160,8 +160,8 @@ func (g *Gate) serve(s *session, r *conn.Request) error {
 	return errState(r)
 }
 
-// outOfOrder returns the answer for a request in the middle of a login. It is nil unless the
-// answer has a code for the whole request: nothing is decoded for who is not in.
+// outOfOrder returns the response to a request that interrupts authentication. It is nil unless the
+// response has a top-level error code, because requests of unauthenticated clients are not decoded.
 func outOfOrder(r *conn.Request) kmsg.Response {
 	req := kmsg.RequestForKey(int16(r.Header.Key))
 	if req == nil || r.Header.Version < 0 || r.Header.Version > req.MaxVersion() {
@@ -174,7 +174,7 @@ func outOfOrder(r *conn.Request) kmsg.Response {
 		code.SetInt(int64(kerr.IllegalSaslState.Code))
 	}
 	if bytes.Equal(fine, resp.AppendTo(nil)) {
-		return nil // this version has no place for it
+		return nil // this version has no such field
 	}
 	return resp
 }
@@ -182,16 +182,16 @@ func outOfOrder(r *conn.Request) kmsg.Response {
 // apiVersionsMax is the newest version of ApiVersions that is served.
 const apiVersionsMax = 5
 
-// again is how soon a client may log in again.
-const again = time.Second
+// reauthPause is the minimum time between two authentications of a connection.
+const reauthPause = time.Second
 
-// shakeHands serves SaslHandshake 0-1: the client chooses a mechanism.
-func (g *Gate) shakeHands(s *session, r *conn.Request) error {
+// handshake serves SaslHandshake 0-1: the client chooses a mechanism.
+func (g *Gate) handshake(s *session, r *conn.Request) error {
 	req, err := decode[*kmsg.SASLHandshakeRequest](r)
 	if err != nil {
 		return err
 	}
-	if s.stage == isIn && g.opts.Now().Sub(s.since) < again && !s.hasShortToken() {
+	if s.stage == authenticated && g.opts.Now().Sub(s.since) < reauthPause && !s.hasShortToken() {
 		return g.answerHandshake(r, kerr.IllegalSaslState)
 	}
 	if !slices.Contains(g.opts.Mechanisms, req.Mechanism) {
@@ -200,7 +200,7 @@ func (g *Gate) shakeHands(s *session, r *conn.Request) error {
 		r.Conn.Refuse(reason)
 		return g.answerHandshake(r, kerr.UnsupportedSaslMechanism)
 	}
-	s.stage, s.mechanism, s.exchange, s.bare = proves, req.Mechanism, nil, r.Header.Version == 0
+	s.stage, s.mechanism, s.exchange, s.bare = authenticating, req.Mechanism, nil, r.Header.Version == 0
 	r.Conn.ReadBare(s.bare)
 	if s.mechanism == oauth.Mechanism {
 		r.Conn.ExpectToken(bearerFrameBytes)
@@ -234,8 +234,7 @@ func respond(r *conn.Request, resp kmsg.Response) error {
 	return nil
 }
 
-// authenticate serves SaslAuthenticate 0-2, and tokens that come bare: the client proves who
-// it is.
+// authenticate serves SaslAuthenticate 0-2 and tokens without a request header.
 func (g *Gate) authenticate(s *session, r *conn.Request) error {
 	token := r.Body
 	if !s.bare && !r.Cut {
@@ -288,10 +287,10 @@ func answerToken(s *session, r *conn.Request, answer []byte, lifetime time.Durat
 	return respond(r, resp)
 }
 
-// admit lets the client in and returns for how long, 0 for ever.
+// admit starts a session and returns its lifetime, 0 if it is unlimited.
 func (g *Gate) admit(s *session, c *conn.Conn, id identity) time.Duration {
 	first := s.user == ""
-	s.stage, s.user, s.by, s.since, s.exchange = isIn, id.user, s.mechanism, g.opts.Now(), nil
+	s.stage, s.user, s.by, s.since, s.exchange = authenticated, id.user, s.mechanism, g.opts.Now(), nil
 	lifetime := g.lifetimeOf(id, s.since)
 	if lifetime > 0 {
 		s.expires = s.since.Add(lifetime)

@@ -36,7 +36,7 @@ func (f *rotateFlags) await(ctx context.Context, s *successor, progress io.Write
 	waiting, confirming := "the first response of "+strings.Join(addrs, ", "), false
 	for {
 		status, err := f.status(ctx, addrs, clients)
-		now := ""
+		var now string
 		if err != nil {
 			now = "the admin API: " + sentence(err)
 		} else {

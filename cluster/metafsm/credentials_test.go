@@ -71,7 +71,11 @@ func TestSecretsAreNotPrinted(t *testing.T) {
 	c := SetCredentials{Set: []Credential{{User: "alice", Salt: "geheim", StoredKey: "geheim", ServerKey: "geheim"}}, Seed: "geheim"}
 	asJSON, err := json.Marshal(c)
 	require.NoError(t, err)
-	for _, text := range []string{fmt.Sprint(c), fmt.Sprintf("%+v", &c), fmt.Sprintf("%#v", c), string(asJSON), fmt.Sprintf("%q", any(c)), fmt.Sprintf("%x", any(c))} {
+	texts := []string{string(asJSON)}
+	for _, verb := range []string{"%v", "%+v", "%#v", "%q", "%x"} {
+		texts = append(texts, fmt.Sprintf(verb, c), fmt.Sprintf(verb, &c))
+	}
+	for _, text := range texts {
 		require.NotContains(t, text, "geheim")
 		require.NotContains(t, text, fmt.Sprintf("%x", "geheim"))
 	}

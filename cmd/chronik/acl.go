@@ -178,7 +178,7 @@ func (f *clientFlags) print(cmd *cobra.Command, done string, all []aclInfo) erro
 func newACLRemove() *cobra.Command {
 	f := aclFlags{}
 	cmd := &cobra.Command{
-		Use: "remove USER [OPERATION[,...] RESOURCE...]", Short: "Remove rules", Aliases: []string{"rm"}, Args: args(func(_ *cobra.Command, a []string) error {
+		Use: "remove USER [OPERATION[,...] RESOURCE...]", Short: "Remove ACLs", Aliases: []string{"rm"}, Args: args(func(_ *cobra.Command, a []string) error {
 			if len(a) == 1 || len(a) >= 3 {
 				return nil
 			}
@@ -275,7 +275,7 @@ func newACLList() *cobra.Command {
 	var f clientFlags
 	var about string
 	cmd := &cobra.Command{
-		Use: "list [USER]", Short: "List rules", Aliases: []string{"ls"}, Args: args(cobra.MaximumNArgs(1)),
+		Use: "list [USER]", Short: "List ACLs", Aliases: []string{"ls"}, Args: args(cobra.MaximumNArgs(1)),
 		Long: `List all rules, or those of a user. --resource lists those that hold for a resource,
 also if they name what its name begins with.
 

@@ -46,7 +46,7 @@ func (f *rotateFlags) await(ctx context.Context, s *successor, progress io.Write
 		case now == "" && confirming:
 			printNotRotated(progress, status)
 			return nil
-		case now == "": // the old CA must not vouch for the end of its own rotation
+		case now == "": // confirm completion over a connection that trusts only the new CA
 			clients, confirming = clients[1:], true
 			continue
 		case now != waiting && ctx.Err() == nil:

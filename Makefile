@@ -81,7 +81,7 @@ bench-gate: ## compare allocations and instructions of the hot path with commit 
 	go run ./bench/gate -base '$(BASE)' -allow '$(ALLOW)' $(ARGS)
 
 bench-login: ## measure a correct first authentication while 1,000 clients retry wrong passwords; fails at 2 s
-	go test ./actors/serve/login -run '^$$' -bench FirstLoginUnderFlood -benchtime 60x $(ARGS)
+	go test ./actors/serve/sasl -run '^$$' -bench FirstLoginUnderFlood -benchtime 60x $(ARGS)
 
 bench-peers: ## measure Chronik, Apache Kafka and NATS JetStream in turn; ARGS adds flags, such as -rounds 5
 	go run ./bench/peers $(ARGS)

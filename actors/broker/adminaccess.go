@@ -6,10 +6,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"chronik/actors/health/admin"
 	"chronik/actors/serve/conn"
-	"chronik/actors/serve/login"
-	"chronik/actors/serve/login/oauth"
+	"chronik/actors/serve/httpapi/admin"
+	"chronik/actors/serve/sasl"
+	"chronik/actors/serve/sasl/oauth"
 	"chronik/cluster/authz"
 )
 
@@ -47,7 +47,7 @@ func (b *Broker) adminAccess() (a admin.Access) {
 	if b.certs.admin != nil {
 		a.TLS, a.Track = b.certs.admin.Config(), b.certs.admin.Track
 	}
-	gate := login.New(login.Options{Image: b.node.Image.Load})
+	gate := sasl.New(sasl.Options{Image: b.node.Image.Load})
 	a.User = func(r *http.Request) (string, error) { return b.adminUser(gate, r) }
 	a.Allowed, a.Hidden = b.adminRights(), b.adminHidden
 	if !b.cfg.AdminAccess.Login {
@@ -60,7 +60,7 @@ func (b *Broker) adminAccess() (a admin.Access) {
 }
 
 // adminUser authenticates a request.
-func (b *Broker) adminUser(gate *login.Gate, r *http.Request) (string, error) {
+func (b *Broker) adminUser(gate *sasl.Gate, r *http.Request) (string, error) {
 	if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
 		return b.userOf(r.TLS.VerifiedChains[0][0])
 	}

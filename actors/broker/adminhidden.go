@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/authz"
 )
 

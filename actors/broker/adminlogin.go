@@ -9,9 +9,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"chronik/actors/health/admin"
 	"chronik/actors/serve/audit"
 	"chronik/actors/serve/certs"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/metafsm"
 	"chronik/protocol/scram"
 )

@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/rs/zerolog"
 
-	"chronik/actors/health/admin"
 	"chronik/actors/health/doctor"
 	"chronik/actors/node"
 	"chronik/actors/node/datadir"
@@ -22,7 +21,8 @@ import (
 	"chronik/actors/serve/audit"
 	"chronik/actors/serve/conn"
 	"chronik/actors/serve/handlers"
-	"chronik/actors/serve/login/oauth"
+	"chronik/actors/serve/httpapi/admin"
+	"chronik/actors/serve/sasl/oauth"
 	"chronik/cluster/metafsm"
 )
 

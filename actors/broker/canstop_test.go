@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 )
 
 // Goal: a node cannot be stopped while another one is down or needs a snapshot, or while it has the

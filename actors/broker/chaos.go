@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 
 	"chronik/actors/chaos"
-	"chronik/actors/health/admin"
 	"chronik/actors/peers/link"
 	"chronik/actors/runtime"
 	"chronik/actors/serve/conn"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/wal/vfs"
 )
 

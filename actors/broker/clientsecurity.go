@@ -12,7 +12,7 @@ import (
 	"chronik/actors/serve/audit"
 	"chronik/actors/serve/certs"
 	"chronik/actors/serve/conn"
-	"chronik/actors/serve/login/oauth"
+	"chronik/actors/serve/sasl/oauth"
 )
 
 // Protocols of listeners, by Kafka's names.

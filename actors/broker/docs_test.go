@@ -29,6 +29,9 @@ func manual(t *testing.T, root string) map[string]string {
 	paths, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
 	require.NoError(t, err)
 	require.NotEmpty(t, paths)
+	nested, err := filepath.Glob(filepath.Join(root, "docs", "*", "*.md"))
+	require.NoError(t, err)
+	paths = append(paths, nested...)
 	pages := make(map[string]string)
 	for _, path := range append(paths, filepath.Join(root, "README.md"), filepath.Join(root, "ARCHITECTURE.md")) {
 		text, err := os.ReadFile(path)
@@ -82,12 +85,12 @@ func anchors(text string) (all []string) {
 	return all
 }
 
-// Every rule that code cites is in docs/rules.md, and every test that is named
+// Every rule that code cites is in docs/internals/invariants.md, and every test that is named
 // there exists in the package named before it.
 func TestRulesAndTheirTestsExist(t *testing.T) {
 	t.Parallel()
 	root := filepath.Join("..", "..")
-	rules := manual(t, root)[filepath.Join("docs", "rules.md")]
+	rules := manual(t, root)[filepath.Join("docs", "internals", "invariants.md")]
 	listed := make(map[string]bool)
 	for _, m := range ruleTitle.FindAllStringSubmatch(rules, -1) {
 		listed[m[1]] = true
@@ -104,7 +107,7 @@ func TestRulesAndTheirTestsExist(t *testing.T) {
 		rel, err := filepath.Rel(root, path)
 		for _, m := range ruleCited.FindAllSubmatch(text, -1) {
 			if !listed[string(m[1])] {
-				t.Errorf("%s cites %s, which is not in docs/rules.md", rel, m[1])
+				t.Errorf("%s cites %s, which is not in docs/internals/invariants.md", rel, m[1])
 			}
 		}
 		for _, m := range testFunc.FindAllSubmatch(text, -1) {
@@ -120,7 +123,7 @@ func TestRulesAndTheirTestsExist(t *testing.T) {
 		} else if strings.HasPrefix(m[1], "Test") {
 			named++
 			if !tests[pkg+" "+m[1]] {
-				t.Errorf("docs/rules.md names %s of %s, which does not exist", m[1], pkg)
+				t.Errorf("docs/internals/invariants.md names %s of %s, which does not exist", m[1], pkg)
 			}
 		}
 	}

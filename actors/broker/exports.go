@@ -5,8 +5,8 @@ import (
 
 	"chronik/actors/node/core"
 	"chronik/actors/node/datadir"
-	"chronik/actors/node/examiner"
 	"chronik/actors/node/lifecycle"
+	"chronik/actors/node/status"
 	"chronik/cluster/gossip"
 	"chronik/wal/vfs"
 )
@@ -36,7 +36,7 @@ var (
 	// ErrSuperseded ends a node that has to be started again, to get new copies.
 	ErrSuperseded = lifecycle.ErrSuperseded
 	// ErrActorGaveUp ends a node of which a part that it cannot do without failed again and again.
-	ErrActorGaveUp = examiner.ErrActorGaveUp
+	ErrActorGaveUp = status.ErrActorGaveUp
 )
 
 type (

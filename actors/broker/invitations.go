@@ -5,9 +5,9 @@ import (
 	"net"
 	"time"
 
-	"chronik/actors/health/admin"
 	"chronik/actors/peers/link"
 	"chronik/actors/serve/audit"
+	"chronik/actors/serve/httpapi/admin"
 )
 
 // invite issues a token with which one new node fetches the bundle from this node.

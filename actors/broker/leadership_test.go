@@ -12,7 +12,7 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/chaos"
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/internal/tier"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/internal/tier"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 )
 
 func fromAdmin(t *testing.T, b *broker.Broker, path string) string {

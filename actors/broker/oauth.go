@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"chronik/actors/health/admin"
-	"chronik/actors/serve/login"
-	"chronik/actors/serve/login/oauth"
+	"chronik/actors/serve/httpapi/admin"
+	"chronik/actors/serve/sasl"
+	"chronik/actors/serve/sasl/oauth"
 )
 
 // OAuth selects the OAuth tokens that SASL listeners and the admin API accept. The zero value
@@ -19,9 +19,9 @@ type OAuth = oauth.Config
 // defaultMechanisms returns the SASL mechanisms that are enabled unless Mechanisms is set.
 func (l *Login) defaultMechanisms() []string {
 	if l.OAuth.Enabled() {
-		return append(login.Mechanisms(), oauth.Mechanism)
+		return append(sasl.Mechanisms(), oauth.Mechanism)
 	}
-	return login.Mechanisms()
+	return sasl.Mechanisms()
 }
 
 // openTokens creates the token verifier, if OAuth is configured.

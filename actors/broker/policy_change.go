@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/authz"
 	"chronik/cluster/metafsm"
 )

@@ -6,14 +6,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"chronik/actors/control/controller"
-	"chronik/actors/coordinators/coordinator"
+	"chronik/actors/coordinators/groups"
 	"chronik/actors/health/doctor"
 	"chronik/actors/node"
 	"chronik/actors/node/core"
 	"chronik/actors/node/datadir"
 	"chronik/actors/node/integrity"
 	"chronik/actors/node/lifecycle"
-	"chronik/actors/peers/daytime"
+	"chronik/actors/peers/wallclock"
 	"chronik/actors/runtime"
 	"chronik/actors/serve/handlers"
 	"chronik/actors/shards/checkpointer"
@@ -31,7 +31,7 @@ func (b *Broker) ports() core.Ports {
 		machine = b.chaos.clock
 	}
 	return core.Ports{
-		Work: runtime.Goroutines{}, Peers: &b.net, Machine: machine, Boot: daytime.MachineBoot, Random: func(p []byte) { rand.Read(p) },
+		Work: runtime.Goroutines{}, Peers: &b.net, Machine: machine, Boot: wallclock.MachineBoot, Random: func(p []byte) { rand.Read(p) },
 		Logger: b.log, Metrics: b.registry, Ended: b.ended,
 	}
 }
@@ -65,7 +65,7 @@ func (b *Broker) settings() node.Settings {
 
 func (b *Broker) actorOptions() core.Options {
 	cfg := &b.cfg
-	memory := coordinator.NewMemory(cfg.MemoryBytes / memberShare)
+	memory := groups.NewMemory(cfg.MemoryBytes / memberShare)
 	b.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_coordinator_member_bytes", Help: "Bytes that members of consumer groups have brought along and that this node keeps.",
 	}, func() float64 { return float64(memory.Used()) }))
@@ -76,7 +76,7 @@ func (b *Broker) actorOptions() core.Options {
 		Mover:        mover.Options{BytesPerSecond: cfg.MoveBytesPerSecond},
 		Retention:    retention.Options{Interval: cfg.RetentionInterval, ProducerExpiration: cfg.ProducerExpiration, ProducerInterval: cfg.ProducerExpiryInterval},
 		Cleaner:      retention.CleanerOptions{Interval: cfg.CleanerInterval, Pace: (&pacer{bytesPerSecond: cleanRate}).wait},
-		Groups:       coordinator.Options{Groups: groupConfig(cfg), Memory: memory},
+		Groups:       groups.Options{Groups: groupConfig(cfg), Memory: memory},
 
 		OffsetsPartitions: cfg.OffsetsPartitions, TransactionsPartitions: handlers.TransactionsPartitions,
 		ProducerBytes: cfg.MemoryBytes / producersShare, TrustClockAfter: cfg.TrustClockAfter, Data: b.dataOptions,

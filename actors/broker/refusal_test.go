@@ -17,7 +17,7 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/chaos"
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 )
 
 // Goal: a node that is behind refuses nothing for topics as they were. Method: what

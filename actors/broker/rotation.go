@@ -12,11 +12,11 @@ import (
 	"sync"
 	"time"
 
-	"chronik/actors/health/admin"
 	"chronik/actors/health/doctor"
 	"chronik/actors/node/core"
 	"chronik/actors/peers/rotation"
 	"chronik/actors/serve/audit"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/metafsm"
 )
 

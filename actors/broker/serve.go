@@ -10,11 +10,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"chronik/actors/health/admin"
 	"chronik/actors/node/core"
 	"chronik/actors/serve/conn"
 	"chronik/actors/serve/handlers"
-	"chronik/actors/serve/login"
+	"chronik/actors/serve/httpapi/admin"
+	"chronik/actors/serve/sasl"
 	"chronik/cluster/metafsm"
 )
 
@@ -92,7 +92,7 @@ func (b *Broker) serveKafka() {
 	})
 	b.servers.handler = h
 	metrics := conn.NewMetrics(b.registry)
-	gate := login.New(login.Options{Next: h, Image: b.node.Image.Load, Mechanisms: b.cfg.Login.Mechanisms, Tokens: b.tokens, Lifetime: b.cfg.Login.Lifetime, Audit: b.audit})
+	gate := sasl.New(sasl.Options{Next: h, Image: b.node.Image.Load, Mechanisms: b.cfg.Login.Mechanisms, Tokens: b.tokens, Lifetime: b.cfg.Login.Lifetime, Audit: b.audit})
 	for i, ln := range b.servers.kafkaLns {
 		l, handler := &b.cfg.Listeners[i], conn.Handler(h)
 		if l.asksForLogin() {

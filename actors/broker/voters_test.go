@@ -17,7 +17,7 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/chaos"
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/internal/tier"
 )
 

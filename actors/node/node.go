@@ -3,15 +3,15 @@ package node
 import (
 	"context"
 
-	"chronik/actors/health/admin"
 	"chronik/actors/health/doctor"
 	"chronik/actors/node/changes"
 	"chronik/actors/node/core"
 	"chronik/actors/node/datadir"
-	"chronik/actors/node/examiner"
 	"chronik/actors/node/integrity"
 	"chronik/actors/node/lifecycle"
+	"chronik/actors/node/status"
 	"chronik/actors/peers/discovery"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/gossip"
 )
 
@@ -33,7 +33,7 @@ type Node struct {
 	*core.Node
 	Life     *lifecycle.Life
 	Keeper   *integrity.Keeper
-	Examiner *examiner.Examiner
+	Examiner *status.Examiner
 
 	settings Settings
 }
@@ -44,7 +44,7 @@ func New(ports core.Ports, s Settings) *Node {
 	o := &n.settings.Actors
 	n.Node = core.New(ports, s.Self, o)
 	s.Life.Host = n.host
-	n.Life, n.Keeper, n.Examiner = lifecycle.New(n.Node, s.Life), integrity.New(n.Node, s.Integrity), examiner.New(n.Node, s.Facts)
+	n.Life, n.Keeper, n.Examiner = lifecycle.New(n.Node, s.Life), integrity.New(n.Node, s.Integrity), status.New(n.Node, s.Facts)
 	n.Examiner.Predecessor = n.Life.Predecessor
 	changes.Handle(n.Node)
 	o.Hooks = core.Hooks{

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	health "chronik/actors/health/admin"
 	"chronik/actors/health/doctor"
+	health "chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/placement"
 	"chronik/wal/vfs"
 )

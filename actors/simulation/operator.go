@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	health "chronik/actors/health/admin"
 	"chronik/actors/node/changes"
+	health "chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/metafsm"
 )
 

@@ -87,7 +87,7 @@ var actorBugs = []bug{
 		test: "TestDeadlineOfWhatIsProposed",
 	},
 	{
-		name: "a coordinator takes one request too many", file: "actors/coordinators/coordinator/decide.go",
+		name: "a coordinator takes one request too many", file: "actors/coordinators/groups/decide.go",
 		right: "c.lead.held() >= c.opts.MaxWaiting", wrong: "c.lead.held() > c.opts.MaxWaiting",
 		test: "TestTooManyWaitingRequestsAreRefused",
 	},

@@ -2,5 +2,5 @@ package planted
 
 // deployed are the bugs that only a scenario with an orchestrator finds.
 var deployed = []switched{
-	never("ready-with-new-disk", "actors/node/examiner/ready.go", "lagging != nil"),
+	never("ready-with-new-disk", "actors/node/status/ready.go", "lagging != nil"),
 }

@@ -28,7 +28,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"chronik/actors/serve/certs/certstest"
-	"chronik/actors/serve/login/oauth/oauthtest"
+	"chronik/actors/serve/sasl/oauth/oauthtest"
 )
 
 // matrixCluster is a secured cluster whose nodes have every kind of listener and authentication.

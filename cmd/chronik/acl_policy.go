@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/protocol/text"
 )
 

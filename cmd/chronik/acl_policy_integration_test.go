@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 )
 
 // Goal: 'acl explain' agrees with the broker during and after a migration, 'acl policy' ends it,

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"chronik/actors/chaos"
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/protocol/text"
 )
 

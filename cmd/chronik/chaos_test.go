@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/chaos"
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/chaos/scenario"
 	"chronik/chaos/scenarios"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/protocol/text"
 )
 

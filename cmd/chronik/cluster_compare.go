@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"chronik/actors/health/admin"
 	"chronik/actors/runtime"
+	"chronik/actors/serve/httpapi/admin"
 )
 
 // errDifferent ends a comparison that has found something.

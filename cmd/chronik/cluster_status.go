@@ -16,8 +16,8 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
-	"chronik/actors/health/admin"
 	"chronik/actors/runtime"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/protocol/text"
 )
 

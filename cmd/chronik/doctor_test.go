@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/chaos/process"
 	"chronik/internal/tier"
 )

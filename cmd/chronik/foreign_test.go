@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/chaos"
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 )
 
 // evil is a name that a terminal would obey, and that looks like a line of its own.

@@ -29,9 +29,9 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"chronik/actors/broker"
-	"chronik/actors/health/admin"
 	"chronik/actors/health/doctor"
 	"chronik/actors/serve/certs/certstest"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/chaos/process"
 	"chronik/internal/tier"
 )

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
-	"chronik/actors/serve/login/oauth/oauthtest"
+	"chronik/actors/serve/sasl/oauth/oauthtest"
 )
 
 // Goal: Kafka listeners and the admin API accept the same tokens and apply the ACLs of the

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 )
 
 // reportEvery is how often long work says how far it is where nobody watches a terminal.

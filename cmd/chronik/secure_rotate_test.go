@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
-	"chronik/actors/health/admin"
 	"chronik/actors/peers/rotation"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/cmd/chronik/access"
 	"chronik/cmd/chronik/secure"
 )

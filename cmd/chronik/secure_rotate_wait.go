@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"chronik/actors/health/admin"
 	"chronik/actors/peers/rotation"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/cmd/chronik/access"
 	"chronik/protocol/text"
 )

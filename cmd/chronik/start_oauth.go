@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"chronik/actors/broker"
-	"chronik/actors/serve/login/oauth"
+	"chronik/actors/serve/sasl/oauth"
 )
 
 // addOAuthFlags declares the settings for SASL/OAUTHBEARER and bearer tokens.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"chronik/actors/control/metadata"
-	"chronik/actors/news"
+	"chronik/actors/events"
 	"chronik/actors/runtime"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"
@@ -102,7 +102,7 @@ func (a *Actor) Started(ctx *runtime.Context) {
 // Receive implements runtime.Actor.
 func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
-	case news.ImageChanged:
+	case events.ImageChanged:
 		a.image = m.Or(a.image)
 	case raft.LeaderInfo: // of the metadata
 		if m.Term >= a.term {

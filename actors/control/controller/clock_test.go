@@ -9,7 +9,7 @@ import (
 
 	"chronik/actors/control/controller"
 	"chronik/actors/control/metadata"
-	"chronik/actors/news"
+	"chronik/actors/events"
 	"chronik/actors/runtime"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/raft"
@@ -51,7 +51,7 @@ func TestTimeOfDayTakesNoVotes(t *testing.T) {
 		})
 	}})
 	require.NoError(t, err)
-	ref.Send(news.ImageChanged{Image: machine.Image()})
+	ref.Send(events.ImageChanged{Image: machine.Image()})
 	for n := range 4 {
 		ref.Send(controller.PeerChanged{Name: fmt.Sprint("n", n+1), BootEpoch: 1, Up: n != 2})
 	}

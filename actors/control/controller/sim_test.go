@@ -10,7 +10,7 @@ import (
 
 	"chronik/actors/control/controller"
 	"chronik/actors/control/metadata"
-	"chronik/actors/news"
+	"chronik/actors/events"
 	"chronik/actors/runtime"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"
@@ -58,7 +58,7 @@ func (w *world) apply(cmd metafsm.Command) metafsm.Result {
 	for i := range w.refs {
 		if w.refs[i] != nil {
 			image := w.machine.Image()
-			w.sim.After(w.delay(100), "image", func() { w.refs[i].Send(news.ImageChanged{Image: image}) })
+			w.sim.After(w.delay(100), "image", func() { w.refs[i].Send(events.ImageChanged{Image: image}) })
 		}
 	}
 	return res
@@ -231,7 +231,7 @@ func (w *world) tell(i int) {
 
 // brief tells a controller what the broker would.
 func (w *world) brief(i int, self *runtime.Ref) {
-	self.Send(news.ImageChanged{Image: w.machine.Image()})
+	self.Send(events.ImageChanged{Image: w.machine.Image()})
 	self.Send(w.led(i))
 	for of := range w.refs {
 		if w.boots[of] > 0 {

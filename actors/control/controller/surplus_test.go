@@ -9,7 +9,7 @@ import (
 
 	"chronik/actors/control/controller"
 	"chronik/actors/control/metadata"
-	"chronik/actors/news"
+	"chronik/actors/events"
 	"chronik/actors/runtime"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/metafsm/metatest"
@@ -44,7 +44,7 @@ func TestSurplusLeavesLate(t *testing.T) {
 		})
 	}})
 	require.NoError(t, err)
-	ref.Send(news.ImageChanged{Image: m.Image()})
+	ref.Send(events.ImageChanged{Image: m.Image()})
 	for n := range 4 {
 		ref.Send(controller.PeerChanged{Name: fmt.Sprint("n", n+1), BootEpoch: 1, Up: true})
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"chronik/actors/news"
+	"chronik/actors/events"
 	"chronik/actors/runtime"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"
@@ -144,9 +144,9 @@ func (a *Actor) Stopping(*runtime.Context) {
 // Receive implements runtime.Actor.
 func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
-	case news.ImageChanged:
+	case events.ImageChanged:
 		a.image = m.Or(a.image)
-	case news.RoleChanged:
+	case events.RoleChanged:
 		a.led(ctx, m)
 	case Look:
 		if !slices.Contains(a.queue, m.ShardID) {
@@ -168,7 +168,7 @@ func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 	}
 }
 
-func (a *Actor) led(ctx *runtime.Context, m news.RoleChanged) {
+func (a *Actor) led(ctx *runtime.Context, m events.RoleChanged) {
 	_, before := a.since[m.ShardID]
 	switch {
 	case m.Leads && !before:

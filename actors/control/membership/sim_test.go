@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/news"
+	"chronik/actors/events"
 	"chronik/actors/runtime"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/raft"
@@ -103,7 +103,7 @@ func (c *cluster) apply(cmd metafsm.Command) metafsm.Result {
 	c.index++
 	res := c.m.Apply(c.index, b)
 	for _, n := range c.nodes {
-		n.ref.Send(news.ImageChanged{Image: c.m.Image()})
+		n.ref.Send(events.ImageChanged{Image: c.m.Image()})
 	}
 	return res
 }
@@ -114,16 +114,16 @@ func (c *cluster) lead(shard, replica uint64) {
 	before := g.members.Voters[g.leader]
 	g.leader = replica
 	if n := c.nodes[before]; n != nil {
-		n.ref.Send(news.RoleChanged{ShardID: shard})
+		n.ref.Send(events.RoleChanged{ShardID: shard})
 	}
-	c.nodes[g.members.Voters[replica]].ref.Send(news.RoleChanged{ShardID: shard, Leads: true})
+	c.nodes[g.members.Voters[replica]].ref.Send(events.RoleChanged{ShardID: shard, Leads: true})
 }
 
 func (n *simNode) resume(self *runtime.Ref) {
-	self.Send(news.ImageChanged{Image: n.c.m.Image()})
+	self.Send(events.ImageChanged{Image: n.c.m.Image()})
 	for _, id := range slices.Sorted(maps.Keys(n.c.groups)) {
 		if n.leads(id) {
-			self.Send(news.RoleChanged{ShardID: id, Leads: true})
+			self.Send(events.RoleChanged{ShardID: id, Leads: true})
 		}
 	}
 	if n.stop != nil {
@@ -400,9 +400,9 @@ func TestSlowShardsLetOthersHaveTheirTurn(t *testing.T) {
 	require.NoError(t, err)
 	for id := uint64(2); id <= 5; id++ {
 		c.apply(&metafsm.AddReplica{Shard: id, Node: 4})
-		ref.Send(news.RoleChanged{ShardID: id, Leads: true})
+		ref.Send(events.RoleChanged{ShardID: id, Leads: true})
 	}
-	ref.Send(news.ImageChanged{Image: c.m.Image()})
+	ref.Send(events.ImageChanged{Image: c.m.Image()})
 	c.sim.RunFor(time.Minute, 1<<20)
 	require.Len(t, host.added, 4)
 	c.sim.Close()

@@ -3,8 +3,8 @@ package grouplog_test
 import (
 	"time"
 
-	"chronik/actors/coordinators/coordinator"
 	"chronik/actors/coordinators/grouplog"
+	"chronik/actors/coordinators/groups"
 	"chronik/actors/runtime"
 )
 
@@ -62,33 +62,33 @@ func (f *fake) Started(ctx *runtime.Context) {
 func (f *fake) Receive(_ *runtime.Context, msg any) {
 	w := f.w
 	switch msg.(type) {
-	case *coordinator.Restart, fakeTick:
+	case *groups.Restart, fakeTick:
 	default:
 		if !f.restored {
 			return // sent to the instance before
 		}
 	}
 	switch m := msg.(type) {
-	case *coordinator.Restart:
+	case *groups.Restart:
 		f.restored, f.next = true, m.Start
-	case *coordinator.Applied:
+	case *groups.Applied:
 		f.applied(m)
-	case *coordinator.BecomeLeader:
+	case *groups.BecomeLeader:
 		if m.Epoch < f.epoch || (f.leads && m.Leadership <= f.leadership) {
 			w.failf("coordinator %d: leads in %d (%v) and is told to lead in %d", f.index, f.epoch, f.leads, m.Epoch)
 		}
 		f.end()
 		f.leads, f.epoch, f.leadership = true, m.Epoch, m.Leadership
 		f.starts = append(f.starts, leadershipStart{start: m.Start, asked: len(w.asks)})
-	case *coordinator.Resign:
+	case *groups.Resign:
 		if !f.leads || m.Epoch != f.epoch {
 			w.failf("coordinator %d: leads in %d (%v) and is told to resign in %d", f.index, f.epoch, f.leads, m.Epoch)
 		}
 		w.counts["resigned"]++
 		f.end()
-	case *coordinator.Appended:
+	case *groups.Appended:
 		f.appended(m)
-	case *coordinator.Confirmed:
+	case *groups.Confirmed:
 		f.confirmed(m)
 	case fakeTick:
 		f.tick()
@@ -109,14 +109,14 @@ func (f *fake) end() {
 }
 
 // applied checks that the log comes without a gap or a repetition.
-func (f *fake) applied(m *coordinator.Applied) {
+func (f *fake) applied(m *groups.Applied) {
 	if m.BaseOffset != f.next || m.Batch.BaseOffset() != m.BaseOffset {
 		f.w.failf("coordinator %d: batch at %d, expected %d", f.index, m.BaseOffset, f.next)
 	}
 	f.next = m.Batch.NextOffset()
 }
 
-func (f *fake) appended(m *coordinator.Appended) {
+func (f *fake) appended(m *groups.Appended) {
 	a := f.open[m.Token]
 	if a == nil {
 		f.late(m.Token)
@@ -132,7 +132,7 @@ func (f *fake) appended(m *coordinator.Appended) {
 	f.acked = max(f.acked, m.NextOffset)
 }
 
-func (f *fake) confirmed(m *coordinator.Confirmed) {
+func (f *fake) confirmed(m *groups.Confirmed) {
 	least, ok := f.reads[m.Token]
 	delete(f.reads, m.Token)
 	switch {
@@ -175,7 +175,7 @@ func (f *fake) tick() {
 	a := &ask{id: uint64(len(w.asks)) + 1, partition: f.index, instance: f.instance, token: f.token}
 	w.asks = append(w.asks, a)
 	f.open[f.token] = a
-	f.port.Append(f.self, coordinator.Append{
+	f.port.Append(f.self, groups.Append{
 		Partition: int32(f.index), Epoch: f.epoch, Leadership: f.leadership, Token: f.token, Batch: recordBatch(a.id),
 	})
 }

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"chronik/actors/coordinators/coordinator"
-	"chronik/actors/news"
+	"chronik/actors/coordinators/groups"
+	"chronik/actors/events"
 	"chronik/actors/runtime"
 	"chronik/actors/shards/partition"
 	"chronik/protocol/batch"
@@ -176,7 +176,7 @@ func (l *Log) Receive(ctx *runtime.Context, msg any) {
 			f.next = -1
 			l.deliver(ctx, f)
 		}
-	case news.RoleChanged:
+	case events.RoleChanged:
 		// Also what was applied before the partition was hosted.
 		l.deliverIf(ctx, func(f *feed) bool { return f.handle.Shard == m.ShardID })
 	case retryDue:
@@ -249,7 +249,7 @@ func (l *Log) deliver(ctx *runtime.Context, f *feed) {
 	v := log.View()
 	if f.next < v.LogStart() {
 		f.next, f.leading, f.leadership = v.LogStart(), -1, l.number()
-		f.to.Send(&coordinator.Restart{Start: f.next})
+		f.to.Send(&groups.Restart{Start: f.next})
 	}
 	if f.next < v.HighWatermark() {
 		l.readOn(ctx, f, v)
@@ -287,7 +287,7 @@ func (l *Log) send(f *feed) {
 			if err != nil {
 				break // reads end at batch boundaries
 			}
-			f.to.Send(&coordinator.Applied{
+			f.to.Send(&groups.Applied{
 				BaseOffset: b.BaseOffset(), Removed: max(b.BaseOffset()-f.next, 0), Batch: append(batch.Batch(nil), b...),
 			})
 			f.next = b.NextOffset()
@@ -308,7 +308,7 @@ func (l *Log) lead(f *feed) {
 		return // not before what an earlier coordinator appended has its outcome
 	}
 	f.leading, f.leadership = epoch, l.number()
-	f.to.Send(&coordinator.BecomeLeader{
+	f.to.Send(&groups.BecomeLeader{
 		Epoch: epoch, Start: f.handle.Log().View().HighWatermark(), Leadership: f.leadership,
 	})
 }
@@ -322,7 +322,7 @@ func (f *feeds) number() uint64 {
 // resign ends the leadership that the coordinator was told of.
 func (f *feed) resign() {
 	if f.leading >= 0 {
-		f.to.Send(&coordinator.Resign{Epoch: f.leading})
+		f.to.Send(&groups.Resign{Epoch: f.leading})
 		f.leading = -1
 	}
 }

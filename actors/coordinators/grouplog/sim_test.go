@@ -8,9 +8,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"chronik/actors/coordinators/coordinator"
 	"chronik/actors/coordinators/grouplog"
-	"chronik/actors/news"
+	"chronik/actors/coordinators/groups"
+	"chronik/actors/events"
 	"chronik/actors/runtime"
 	"chronik/actors/runtime/simtest"
 	"chronik/actors/shards/commit"
@@ -67,7 +67,7 @@ func newWorld(seed uint64) *world {
 	w.queue = w.spawn("commit/9", func() runtime.Actor {
 		return commit.New(commit.Options{
 			ShardID: simShard, Role: w.role, Metrics: simMetrics, Leader: w.info,
-			OnRole: func(commit.Role) { w.log.Send(news.RoleChanged{ShardID: simShard}) },
+			OnRole: func(commit.Role) { w.log.Send(events.RoleChanged{ShardID: simShard}) },
 			NewProposer: func(onLost func(uint64)) commit.Proposer {
 				return &simProposer{s: w.simShardLog, onLost: onLost}
 			},
@@ -78,7 +78,7 @@ func newWorld(seed uint64) *world {
 		opts := partition.Options{ID: uint64(i) + 1, Queue: w.queue, Role: w.role}
 		w.parts = append(w.parts, w.spawn(fmt.Sprintf("partition/%d", i+1), func() runtime.Actor { return partition.New(opts, lane) }))
 		w.host(i)
-		w.coords = append(w.coords, w.spawn(coordinator.Name(int32(i), 0), func() runtime.Actor { return newFake(w, i) }))
+		w.coords = append(w.coords, w.spawn(groups.Name(int32(i), 0), func() runtime.Actor { return newFake(w, i) }))
 	}
 	w.open()
 	w.elect(true)

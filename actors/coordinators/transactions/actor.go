@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"chronik/actors/coordinators/coordinator"
+	"chronik/actors/coordinators/groups"
 	"chronik/actors/runtime"
 	"chronik/cluster/groupfsm"
 	"chronik/cluster/txnfsm"
@@ -46,14 +46,14 @@ type leadership struct {
 	turns   map[string][]*request
 	queued  int // requests in turns
 	appends map[uint64]*inFlight
-	timers  coordinator.Deadlines[txnfsm.Timer]
+	timers  groups.Deadlines[txnfsm.Timer]
 	proofs  proofs
 }
 
 // inFlight is an append whose outcome, or whose records, are not known yet.
 type inFlight struct {
 	id      string
-	outcome *coordinator.Appended
+	outcome *groups.Appended
 }
 
 type (
@@ -100,25 +100,25 @@ func (a *actor) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *request:
 		a.request(ctx, m)
-	case *coordinator.Applied:
+	case *groups.Applied:
 		a.applied(ctx, m)
-	case *coordinator.Appended:
+	case *groups.Appended:
 		if a.lead != nil && a.lead.appends[m.Token] != nil {
 			a.lead.appends[m.Token].outcome = m
 			a.settle(ctx)
 		}
-	case *coordinator.Confirmed:
+	case *groups.Confirmed:
 		a.confirmed(ctx, m)
 	case *marked:
 		a.marked(ctx, m)
-	case *coordinator.BecomeLeader:
+	case *groups.BecomeLeader:
 		a.becomeLeader(ctx, m)
-	case *coordinator.Resign:
+	case *groups.Resign:
 		if a.lead != nil && m.Epoch >= a.lead.epoch {
 			a.endLeadership()
 		}
 		a.epoch = max(a.epoch, m.Epoch)
-	case *coordinator.Restart:
+	case *groups.Restart:
 		a.restart(ctx, m)
 	case wakeDue:
 		a.fireDue(ctx)
@@ -145,7 +145,7 @@ func (l *leadership) nowMs(ctx *runtime.Context) int64 {
 	return l.zeroMs + ctx.Elapsed().Milliseconds()
 }
 
-func (a *actor) becomeLeader(ctx *runtime.Context, m *coordinator.BecomeLeader) {
+func (a *actor) becomeLeader(ctx *runtime.Context, m *groups.BecomeLeader) {
 	if m.Epoch < a.epoch || a.lead != nil && m.Epoch == a.epoch && m.Leadership <= a.lead.number {
 		return
 	}
@@ -204,7 +204,7 @@ func (a *actor) endLeadership() {
 
 // restart begins with an empty state. What a leadership has decided on is gone, so it begins
 // again in its epoch.
-func (a *actor) restart(ctx *runtime.Context, m *coordinator.Restart) {
+func (a *actor) restart(ctx *runtime.Context, m *groups.Restart) {
 	old := a.lead
 	a.endLeadership()
 	a.state, a.broken = txnfsm.NewState(), false
@@ -215,7 +215,7 @@ func (a *actor) restart(ctx *runtime.Context, m *coordinator.Restart) {
 }
 
 // applied replays a batch and finishes what waited for it.
-func (a *actor) applied(ctx *runtime.Context, m *coordinator.Applied) {
+func (a *actor) applied(ctx *runtime.Context, m *groups.Applied) {
 	end := m.BaseOffset + int64(m.Batch.LastOffsetDelta()) + 1
 	if a.state == nil || a.broken || end <= a.state.NextOffset() {
 		return
@@ -237,7 +237,7 @@ func (a *actor) applied(ctx *runtime.Context, m *coordinator.Applied) {
 
 // replay gives a batch's records to the state. What cannot be read is skipped, on every
 // replica alike.
-func (a *actor) replay(ctx *runtime.Context, m *coordinator.Applied) {
+func (a *actor) replay(ctx *runtime.Context, m *groups.Applied) {
 	for r, err := range batch.Records(m.Batch) {
 		if err == nil {
 			err = a.state.Replay(m.BaseOffset+r.Offset-m.Batch.BaseOffset(), r.Key, r.Value)

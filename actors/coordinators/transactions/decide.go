@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"chronik/actors/coordinators/coordinator"
+	"chronik/actors/coordinators/groups"
 	"chronik/actors/runtime"
 	"chronik/cluster/groupfsm"
 	"chronik/cluster/txnfsm"
@@ -132,10 +132,10 @@ func (a *actor) append(ctx *runtime.Context, fx txnfsm.Effects) {
 	}
 	if err != nil {
 		ctx.Logger().Error().Err(err).Str("id", fx.ID).Msg("the record of a transaction does not fit a batch")
-		ctx.Self().Send(&coordinator.Appended{Token: token, Code: codeUnknownServerError})
+		ctx.Self().Send(&groups.Appended{Token: token, Code: codeUnknownServerError})
 		return
 	}
-	a.opts.Log.Append(ctx.Self(), coordinator.Append{
+	a.opts.Log.Append(ctx.Self(), groups.Append{
 		Partition: a.opts.Partition, Epoch: a.lead.epoch, Leadership: a.lead.number, Token: token, Batch: b,
 	})
 }
@@ -230,7 +230,7 @@ func (a *actor) prove(ctx *runtime.Context) {
 	a.opts.Log.Confirm(ctx.Self(), a.opts.Partition, a.lead.epoch, p.token)
 }
 
-func (a *actor) confirmed(ctx *runtime.Context, m *coordinator.Confirmed) {
+func (a *actor) confirmed(ctx *runtime.Context, m *groups.Confirmed) {
 	if a.lead == nil || a.lead.proofs.token != m.Token {
 		return
 	}

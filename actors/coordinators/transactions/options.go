@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"chronik/actors/coordinators/coordinator"
+	"chronik/actors/coordinators/groups"
 	"chronik/actors/runtime"
 	"chronik/cluster/txnfsm"
 )
@@ -21,7 +21,7 @@ type Options struct {
 	// defaults. nil: all of them.
 	Config func() txnfsm.Config
 	// Log is the partition. What it reports as refused must never apply.
-	Log coordinator.Log
+	Log groups.Log
 	// Topics is the cluster's topics; it must be goroutine-safe.
 	Topics txnfsm.Topics
 	// ProducerID returns an id that nobody has had, false if there is none at the moment. It

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"chronik/actors/coordinators/coordinator"
+	"chronik/actors/coordinators/groups"
 	"chronik/actors/runtime"
 	"chronik/cluster/groupfsm"
 	"chronik/cluster/txnfsm"
@@ -24,7 +24,7 @@ const (
 // belongs to the actor until it is answered.
 type request struct {
 	body kmsg.Request
-	to   coordinator.Replier
+	to   groups.Replier
 	done atomic.Bool
 }
 
@@ -56,7 +56,7 @@ type Router struct {
 
 // Send routes a request; its one answer goes to to. Ids whose coordinator is elsewhere are
 // answered NOT_COORDINATOR each. Send does not block.
-func (r *Router) Send(body kmsg.Request, to coordinator.Replier) {
+func (r *Router) Send(body kmsg.Request, to groups.Replier) {
 	merge := func(parts []kmsg.Response) kmsg.Response { return txnfsm.Merge(body, parts) }
 	if _, ok := body.(*kmsg.ListTransactionsRequest); ok {
 		var refs []*runtime.Ref
@@ -65,14 +65,14 @@ func (r *Router) Send(body kmsg.Request, to coordinator.Replier) {
 				refs = append(refs, ref)
 			}
 		}
-		g := coordinator.NewGather(len(refs), to, merge)
+		g := groups.NewGather(len(refs), to, merge)
 		for i, ref := range refs {
 			ref.Send(&request{body: body, to: g.Slot(i)})
 		}
 		return
 	}
 	parts := txnfsm.Split(body)
-	g := coordinator.NewGather(len(parts), to, merge)
+	g := groups.NewGather(len(parts), to, merge)
 	for i, part := range parts {
 		req := &request{body: part, to: g.Slot(i)}
 		id, _ := txnfsm.IDOf(part)

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"chronik/actors/coordinators/coordinator"
+	"chronik/actors/coordinators/groups"
 	"chronik/actors/runtime"
 	"chronik/actors/runtime/simtest"
 	"chronik/cluster/txnfsm"
@@ -48,7 +48,7 @@ type world struct {
 	sim      *runtime.Sim
 	rng      *rand.Rand
 	replicas []*simReplica
-	entries  []*coordinator.Applied
+	entries  []*groups.Applied
 	end      int64
 	epoch    int32
 	leader   int
@@ -109,14 +109,14 @@ func (w *world) replica(ref *runtime.Ref) *simReplica {
 
 func (w *world) lead(r *simReplica) {
 	w.numbers++
-	w.send(r, &coordinator.BecomeLeader{Epoch: w.epoch, Start: w.end, Leadership: w.numbers})
+	w.send(r, &groups.BecomeLeader{Epoch: w.epoch, Start: w.end, Leadership: w.numbers})
 }
 
 // Attach implements coordinator.Log.
 func (w *world) Attach(to *runtime.Ref, _ int32) {
 	w.sim.Go("log", func() {
 		r := w.replica(to)
-		w.send(r, &coordinator.Restart{})
+		w.send(r, &groups.Restart{})
 		for _, a := range w.entries {
 			w.send(r, a)
 		}
@@ -130,7 +130,7 @@ func (w *world) Attach(to *runtime.Ref, _ int32) {
 }
 
 // Append implements coordinator.Log. Where the outcome cannot be told the leadership ends.
-func (w *world) Append(to *runtime.Ref, a coordinator.Append) {
+func (w *world) Append(to *runtime.Ref, a groups.Append) {
 	r := w.replica(to)
 	r.pending++
 	b, err := batch.Validate(a.Batch, batch.Limits{})
@@ -141,24 +141,24 @@ func (w *world) Append(to *runtime.Ref, a coordinator.Append) {
 		case a.Epoch != w.epoch || w.leader != r.id:
 		case w.chance(6):
 			w.counts["refused"]++
-			w.send(r, &coordinator.Appended{Token: a.Token, Code: 15})
+			w.send(r, &groups.Appended{Token: a.Token, Code: 15})
 		case w.chance(5):
 			if w.counts["unknown"]++; w.rng.IntN(2) == 0 {
 				w.apply(b)
 			}
 			w.elect()
 		case w.rng.IntN(2) == 0: // the outcome overtakes the records
-			w.send(r, &coordinator.Appended{Token: a.Token, NextOffset: w.end + int64(b.NumRecords())})
+			w.send(r, &groups.Appended{Token: a.Token, NextOffset: w.end + int64(b.NumRecords())})
 			w.apply(b)
 		default:
 			w.apply(b)
-			w.send(r, &coordinator.Appended{Token: a.Token, NextOffset: w.end})
+			w.send(r, &groups.Appended{Token: a.Token, NextOffset: w.end})
 		}
 	})
 }
 
 func (w *world) apply(b batch.Batch) {
-	a := &coordinator.Applied{BaseOffset: w.end, Batch: b}
+	a := &groups.Applied{BaseOffset: w.end, Batch: b}
 	w.end += int64(b.NumRecords())
 	w.entries = append(w.entries, a)
 	for _, r := range w.replicas {
@@ -170,7 +170,7 @@ func (w *world) apply(b batch.Batch) {
 func (w *world) Confirm(to *runtime.Ref, _, epoch int32, token uint64) {
 	r := w.replica(to)
 	w.sim.After(w.delay(10*time.Millisecond), "log", func() {
-		out := &coordinator.Confirmed{Token: token, NextOffset: w.end}
+		out := &groups.Confirmed{Token: token, NextOffset: w.end}
 		if epoch != w.epoch || w.leader != r.id {
 			out.Code = codeNotCoordinator
 		}
@@ -190,7 +190,7 @@ func (w *world) elect() {
 	if old != next {
 		old.cut = true
 		w.sim.After(w.delay(400*time.Millisecond), "log", func() {
-			w.send(old, &coordinator.Resign{Epoch: epoch})
+			w.send(old, &groups.Resign{Epoch: epoch})
 			w.reconnect(old)
 		})
 	}
@@ -236,7 +236,7 @@ func (p *producer) ask(req kmsg.Request, then func(kmsg.Response)) {
 	}
 	w.open++
 	answered := false
-	w.replicas[to].ref.Send(&request{body: req, to: coordinator.ReplyFunc(func(resp kmsg.Response) {
+	w.replicas[to].ref.Send(&request{body: req, to: groups.ReplyFunc(func(resp kmsg.Response) {
 		if answered {
 			w.failf("%T is answered twice", req)
 		}

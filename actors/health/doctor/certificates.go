@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 )
 
 // Certificate is the state of one of a node's TLS servers.

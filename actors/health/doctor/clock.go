@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 )
 
 // Clock is by how much the machine's clock is ahead of the time that the node goes by, 0 if

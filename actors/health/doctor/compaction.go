@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/wal/partlog"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/health/admin"
 	"chronik/actors/runtime"
 	"chronik/actors/serve/conn"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/groupfsm"
 	"chronik/protocol"
 )

@@ -6,9 +6,9 @@ package doctor
 import (
 	"time"
 
-	"chronik/actors/health/admin"
 	"chronik/actors/runtime"
 	"chronik/actors/serve/conn"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/actors/shards/retention"
 	"chronik/cluster/groupfsm"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 )
 
 // A node that is away shows in each shard that has a replica there, on every node that leads

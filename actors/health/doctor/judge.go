@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"chronik/actors/health/admin"
 	"chronik/actors/runtime"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/groupfsm"
 	"chronik/protocol"
 )

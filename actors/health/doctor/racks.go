@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"
 )

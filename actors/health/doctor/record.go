@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 )
 
 // Record remembers since when a node's symptoms are seen. The zero value is that of

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 )
 
 // Weakness is a security problem of a node or of its cluster. It is reported immediately, as a

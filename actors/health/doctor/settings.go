@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 )
 
 // Member holds the settings of a running member that must not conflict with those of others.

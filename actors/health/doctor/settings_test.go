@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 )
 
 func TestConflictingSettingsAreFound(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"
 	"chronik/cluster/raft"

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"chronik/actors/health/admin"
 	"chronik/actors/node/core"
 	"chronik/actors/peers/discovery"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/actors/shards/progress"
 	"chronik/cluster/gossip"
 	"chronik/cluster/metafsm"

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"chronik/actors/health/admin"
 	"chronik/actors/node/core"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/actors/shards/progress"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"

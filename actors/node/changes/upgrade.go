@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"chronik/actors/health/admin"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/metafsm"
 )
 

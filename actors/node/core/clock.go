@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"chronik/actors/peers/daytime"
+	"chronik/actors/peers/wallclock"
 )
 
 const (
@@ -21,14 +21,14 @@ type clockResponse struct {
 
 // newClock makes the clock of the node's actors and records. If what was saved cannot be read, the
 // machine's clock is all there is.
-func (n *Node) newClock() *daytime.Clock {
-	saved := new(daytime.State)
+func (n *Node) newClock() *wallclock.Clock {
+	saved := new(wallclock.State)
 	if n.Dir.Load(clockFile, saved) != nil {
 		saved = nil
 	}
-	return daytime.New(daytime.Options{
+	return wallclock.New(wallclock.Options{
 		Machine: n.Machine, Boot: n.Boot, TrustAfter: n.Options.TrustClockAfter, Others: n.otherClocks, Go: n.Jobs("clock"),
-		Saved: saved, Save: func(s daytime.State) error { return n.Dir.Save(clockFile, &s) }, Logger: n.Logger,
+		Saved: saved, Save: func(s wallclock.State) error { return n.Dir.Save(clockFile, &s) }, Logger: n.Logger,
 	})
 }
 

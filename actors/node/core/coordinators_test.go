@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/coordinators/coordinator"
+	"chronik/actors/coordinators/groups"
 	"chronik/actors/runtime"
 	"chronik/actors/serve/handlers"
 	"chronik/actors/shards/partition"
@@ -18,7 +18,7 @@ func TestCoordinatorOutlastsItsPartitionsOldID(t *testing.T) {
 	t.Parallel()
 	n := &Node{Ports: Ports{System: runtime.NewSim(1, runtime.SimOptions{}).System(), Raft: noRaft{}}}
 	g := &n.Groups
-	require.NoError(t, g.start(n, coordinator.Options{}, 1))
+	require.NoError(t, g.start(n, groups.Options{}, 1))
 	host := func(id uint64) *partition.Handle {
 		h := &partition.Handle{ID: id}
 		g.PartitionChanged(&metafsm.Topic{Name: handlers.OffsetsTopic, Partitions: []metafsm.Partition{{ID: id}}}, h, false)

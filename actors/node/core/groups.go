@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"chronik/actors/coordinators/coordinator"
 	"chronik/actors/coordinators/grouplog"
+	"chronik/actors/coordinators/groups"
 	"chronik/actors/runtime"
 	"chronik/actors/serve/handlers"
 )
@@ -15,8 +15,8 @@ import (
 // Groups are the coordinators of consumer groups: one actor per partition of
 // __consumer_offsets that is hosted here.
 type Groups struct {
-	router   coordinator.Router
-	template coordinator.Options
+	router   groups.Router
+	template groups.Options
 	coordinators
 
 	// Coordinators that wait until this node's metadata are at least as new as their
@@ -32,33 +32,33 @@ type Groups struct {
 
 // start is called before the first shard is hosted. The topic will have so many partitions
 // if there is none yet.
-func (g *Groups) start(n *Node, template coordinator.Options, planned int32) error {
+func (g *Groups) start(n *Node, template groups.Options, planned int32) error {
 	g.topic, g.props, g.template = handlers.OffsetsTopic, g.newCoordinator, template
 	g.unsure.ctx, g.unsure.stop = context.WithCancel(context.Background()) //nolint:fatcontext // set once, it nests in none
-	g.router = coordinator.Router{Lookup: g.Lookup, Partitions: func() int32 { return g.partitions(planned) }}
+	g.router = groups.Router{Lookup: g.Lookup, Partitions: func() int32 { return g.partitions(planned) }}
 	return g.begin(n, "grouplog", grouplog.Options{})
 }
 
 // Handle implements handlers.Coordinators.
 func (g *Groups) Handle(req kmsg.Request, client handlers.Client, reply func(kmsg.Response)) {
 	if q, ok := req.(*kmsg.TxnOffsetCommitRequest); ok {
-		g.router.SendVerified(q, client.ID, client.Host, client.Guard, coordinator.ReplyFunc(reply))
+		g.router.SendVerified(q, client.ID, client.Host, client.Guard, groups.ReplyFunc(reply))
 		return
 	}
-	g.router.Send(req, client.ID, client.Host, coordinator.ReplyFunc(reply))
+	g.router.Send(req, client.ID, client.Host, groups.ReplyFunc(reply))
 }
 
 func (g *Groups) newCoordinator(index, count int32, instance int) (runtime.Props, error) {
 	opts := g.template
 	opts.Partition, opts.Partitions, opts.Instance, opts.Log = index, count, instance, grouplog.NewPort(g.log)
 	opts.Topics, opts.ConfirmTopics = topics{g.n}, g.confirmTopics
-	return coordinator.Props(opts)
+	return groups.Props(opts)
 }
 
 // TopicsDeleted lets coordinators forget the offsets of topics that are gone.
 func (g *Groups) TopicsDeleted(names []string) {
 	for _, ref := range g.Refs() {
-		ref.Send(&coordinator.TopicsDeleted{Names: names})
+		ref.Send(&groups.TopicsDeleted{Names: names})
 	}
 }
 

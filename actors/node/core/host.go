@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"chronik/actors/control/membership"
-	"chronik/actors/coordinators/coordinator"
-	"chronik/actors/news"
+	"chronik/actors/coordinators/groups"
+	"chronik/actors/events"
 	"chronik/actors/runtime"
 	"chronik/actors/shards/commit"
 	"chronik/actors/shards/mover"
@@ -24,14 +24,14 @@ import (
 // Host begins to host what the metadata say that this node hosts.
 func (n *Node) Host() error {
 	opts := n.Options
-	groups, txns, queue := opts.Groups, opts.Transactions, opts.Queue
-	groups.Latest, groups.Settled, groups.Metrics = n.Clock.Latest, n.Clock.Settled, coordinator.NewMetrics(n.Metrics)
+	groupOpts, txns, queue := opts.Groups, opts.Transactions, opts.Queue
+	groupOpts.Latest, groupOpts.Settled, groupOpts.Metrics = n.Clock.Latest, n.Clock.Settled, groups.NewMetrics(n.Metrics)
 	txns.Latest, txns.Settled = n.Clock.Latest, n.Clock.Settled
 	if txns.Config == nil {
 		txns.Config = n.txnConfig
 	}
 	queue.Doubtful, queue.Metrics = n.Clock.Doubtful, commit.NewMetrics(n.Metrics)
-	if err := n.Groups.start(n, groups, opts.OffsetsPartitions); err != nil {
+	if err := n.Groups.start(n, groupOpts, opts.OffsetsPartitions); err != nil {
 		return err
 	}
 	if err := n.Txns.start(n, txns, opts.TransactionsPartitions); err != nil {
@@ -78,7 +78,7 @@ func (n *Node) Host() error {
 	}
 	n.Replicas.ref.Store(ref)
 	if image := n.Image.Load(); image != nil {
-		ref.Send(news.ImageChanged{Image: image})
+		ref.Send(events.ImageChanged{Image: image})
 	}
 	return nil
 }

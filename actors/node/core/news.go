@@ -6,7 +6,7 @@ import (
 
 	"chronik/actors/control/membership"
 	"chronik/actors/control/metadata"
-	"chronik/actors/news"
+	"chronik/actors/events"
 	"chronik/actors/runtime"
 	"chronik/actors/shards/checkpointer"
 	"chronik/actors/shards/commit"
@@ -25,7 +25,7 @@ func (n *Node) LeaderChanged(info raft.LeaderInfo) {
 	}
 	n.Metadata.Send(info)
 	n.Controller.Send(info)
-	n.Membership.Send(news.RoleChanged{ShardID: MetaShard, Leads: info.IsLocal()})
+	n.Membership.Send(events.RoleChanged{ShardID: MetaShard, Leads: info.IsLocal()})
 }
 
 // ReplicaRemoved takes from Raft that a replica has applied its own removal. Of data shards
@@ -41,10 +41,10 @@ func (n *Node) checkpointDue(shard uint64) { n.Checkpointer.Send(checkpointer.Du
 // imageChanged is called on the metadata shard's apply goroutine.
 func (n *Node) imageChanged(image *metafsm.Image) {
 	before := n.Image.Swap(image)
-	n.Replicas.Send(news.ImageChanged{Image: image})
-	n.Controller.Send(news.ImageChanged{Image: image})
-	n.Membership.Send(news.ImageChanged{Image: image})
-	n.Mover.Send(news.ImageChanged{Image: image})
+	n.Replicas.Send(events.ImageChanged{Image: image})
+	n.Controller.Send(events.ImageChanged{Image: image})
+	n.Membership.Send(events.ImageChanged{Image: image})
+	n.Mover.Send(events.ImageChanged{Image: image})
 	n.Options.OnImage(before, image)
 }
 
@@ -52,7 +52,7 @@ func (n *Node) imageChanged(image *metafsm.Image) {
 func (n *Node) roleChanged(shard uint64, role commit.Role) {
 	n.Shards.Set(shard, role.Ready || !role.Local && role.Leader != 0, n.System.Elapsed())
 	n.Leaders.SetOwn(shard, role.Term, role.Ready)
-	changed := news.RoleChanged{ShardID: shard, Leads: role.Local, Serves: role.Ready}
+	changed := events.RoleChanged{ShardID: shard, Leads: role.Local, Serves: role.Ready}
 	n.Groups.log.Send(changed)
 	n.Txns.log.Send(changed)
 	n.Membership.Send(changed)
@@ -69,7 +69,7 @@ func (n *Node) shardChanged(shard uint64, gone bool) {
 	}
 	n.Shards.Remove(shard)
 	n.Leaders.SetOwn(shard, 0, false)
-	n.Membership.Send(news.RoleChanged{ShardID: shard})
+	n.Membership.Send(events.RoleChanged{ShardID: shard})
 }
 
 // Restored tells the coordinators that the logs of partitions were taken from other replicas.
@@ -82,7 +82,7 @@ func (n *Node) Restored(partitions []uint64) {
 // lead, as the membership actor does: to say so could come after the news that it does.
 func (n *Node) briefController(ref *runtime.Ref) {
 	if image := n.Image.Load(); image != nil {
-		ref.Send(news.ImageChanged{Image: image})
+		ref.Send(events.ImageChanged{Image: image})
 	}
 	if info := n.metaLeader(); info.IsLocal() {
 		ref.Send(info)
@@ -93,13 +93,13 @@ func (n *Node) briefController(ref *runtime.Ref) {
 // briefMembership sends a membership actor what it must know.
 func (n *Node) briefMembership(ref *runtime.Ref) {
 	if image := n.Image.Load(); image != nil {
-		ref.Send(news.ImageChanged{Image: image})
+		ref.Send(events.ImageChanged{Image: image})
 	}
 	for _, id := range n.Leaders.Own() {
-		ref.Send(news.RoleChanged{ShardID: id, Leads: true, Serves: true})
+		ref.Send(events.RoleChanged{ShardID: id, Leads: true, Serves: true})
 	}
 	if n.metaLeader().IsLocal() {
-		ref.Send(news.RoleChanged{ShardID: MetaShard, Leads: true, Serves: true})
+		ref.Send(events.RoleChanged{ShardID: MetaShard, Leads: true, Serves: true})
 	}
 	if m := n.giveAway.Load(); m != nil {
 		ref.Send(m)
@@ -109,10 +109,10 @@ func (n *Node) briefMembership(ref *runtime.Ref) {
 // briefMover sends a mover what it must know.
 func (n *Node) briefMover(ref *runtime.Ref) {
 	if image := n.Image.Load(); image != nil {
-		ref.Send(news.ImageChanged{Image: image})
+		ref.Send(events.ImageChanged{Image: image})
 	}
 	for _, id := range n.Leaders.Own() {
-		ref.Send(news.RoleChanged{ShardID: id, Leads: true, Serves: true})
+		ref.Send(events.RoleChanged{ShardID: id, Leads: true, Serves: true})
 	}
 }
 

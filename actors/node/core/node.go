@@ -12,7 +12,7 @@ import (
 	"chronik/actors/control/membership"
 	"chronik/actors/control/metadata"
 	"chronik/actors/node/datadir"
-	"chronik/actors/peers/daytime"
+	"chronik/actors/peers/wallclock"
 	"chronik/actors/runtime"
 	"chronik/actors/shards/mover"
 	"chronik/actors/shards/partition"
@@ -41,7 +41,7 @@ type Node struct {
 	Options *Options
 	Dir     *datadir.Dir
 	// Clock tells the time of day.
-	Clock *daytime.Clock
+	Clock *wallclock.Clock
 	// Living ends when the node begins to stop.
 	Living context.Context //nolint:containedctx // ends what runs beside the actors
 	// Ready tells that it has started and does not stop.

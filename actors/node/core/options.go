@@ -6,7 +6,7 @@ import (
 	"chronik/actors/control/controller"
 	"chronik/actors/control/membership"
 	"chronik/actors/control/metadata"
-	"chronik/actors/coordinators/coordinator"
+	"chronik/actors/coordinators/groups"
 	"chronik/actors/coordinators/transactions"
 	"chronik/actors/shards/checkpointer"
 	"chronik/actors/shards/commit"
@@ -31,7 +31,7 @@ type Options struct {
 	Retention    retention.Options
 	Cleaner      retention.CleanerOptions
 	Queue        commit.Options // of all shards
-	Groups       coordinator.Options
+	Groups       groups.Options
 	Transactions transactions.Options
 	// The partitions that the topics of coordinators will have which are not there yet.
 	OffsetsPartitions, TransactionsPartitions int32

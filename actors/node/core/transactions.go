@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"chronik/actors/coordinators/coordinator"
 	"chronik/actors/coordinators/grouplog"
+	"chronik/actors/coordinators/groups"
 	"chronik/actors/coordinators/transactions"
 	"chronik/actors/runtime"
 	"chronik/actors/serve/handlers"
@@ -95,7 +95,7 @@ func (x *Transactions) newCoordinator(index, count int32, instance int) (runtime
 
 // Handle implements handlers.Transactions.
 func (x *Transactions) Handle(req kmsg.Request, reply func(kmsg.Response)) {
-	x.router.Send(req, coordinator.ReplyFunc(reply))
+	x.router.Send(req, groups.ReplyFunc(reply))
 }
 
 // Ask implements handlers.Transactions.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"chronik/actors/health/admin"
 	"chronik/actors/node/core"
+	"chronik/actors/serve/httpapi/admin"
 	"chronik/actors/shards/repair"
 	"chronik/cluster/metafsm"
 	"chronik/protocol/batch"

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"time"
 
-	"chronik/actors/news"
+	"chronik/actors/events"
 	"chronik/actors/runtime"
 	"chronik/cluster/metafsm"
 )
@@ -116,7 +116,7 @@ func (a *Actor) Abandon(*runtime.Context, error) { a.cancel() }
 // Receive implements runtime.Actor.
 func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
-	case news.ImageChanged:
+	case events.ImageChanged:
 		if a.image == nil || m.Image.Version() >= a.image.Version() {
 			a.image = m.Image
 			if slowed := throttles(m.Image); !maps.Equal(slowed, a.slowed) {
@@ -124,7 +124,7 @@ func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 			}
 			a.forget()
 		}
-	case news.RoleChanged:
+	case events.RoleChanged:
 		a.leads[m.ShardID] = m.Serves
 	case *stepDone:
 		a.done(ctx, m)

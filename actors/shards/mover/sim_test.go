@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/news"
+	"chronik/actors/events"
 	"chronik/actors/runtime"
 	"chronik/actors/shards/mover"
 	"chronik/cluster/entry"
@@ -306,7 +306,7 @@ func (w *world) tellImage(n int, image *metafsm.Image) {
 	}
 	w.images[n] = image
 	if w.refs[n] != nil {
-		w.refs[n].Send(news.ImageChanged{Image: image})
+		w.refs[n].Send(events.ImageChanged{Image: image})
 	}
 	for _, id := range []uint64{3, 4, 5} {
 		if s := w.shards[id]; s != nil {
@@ -317,7 +317,7 @@ func (w *world) tellImage(n int, image *metafsm.Image) {
 
 func (w *world) tellRole(r *simReplica) {
 	if ref := w.refs[r.node]; ref != nil {
-		ref.Send(news.RoleChanged{ShardID: r.s.id, Serves: r.ready})
+		ref.Send(events.RoleChanged{ShardID: r.s.id, Serves: r.ready})
 	}
 	if image := w.images[r.node]; image != nil {
 		r.reconcile(image)
@@ -360,9 +360,9 @@ func newWorld(t *testing.T, seed uint64) *world {
 			return mover.New(mover.Options{
 				Source: p, Target: p, Propose: p.propose, ChunkBytes: 1000, BytesPerSecond: 100_000, Run: w.run,
 				Resume: func(self *runtime.Ref) {
-					self.Send(news.ImageChanged{Image: w.images[n]})
+					self.Send(events.ImageChanged{Image: w.images[n]})
 					for _, id := range []uint64{3, 4, 5} {
-						self.Send(news.RoleChanged{ShardID: id, Serves: w.shards[id].at[n].ready})
+						self.Send(events.RoleChanged{ShardID: id, Serves: w.shards[id].at[n].ready})
 					}
 				},
 			})

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"chronik/actors/control/metadata"
-	"chronik/actors/news"
+	"chronik/actors/events"
 	"chronik/actors/runtime"
 	"chronik/actors/shards/commit"
 	"chronik/actors/shards/partition"
@@ -164,7 +164,7 @@ func (m *Manager) Started(ctx *runtime.Context) {
 	m.self = ctx.Self()
 	m.retry = ctx.NewTimer(retryDue{})
 	if m.latest != m.settled {
-		m.self.Send(news.ImageChanged{Image: m.latest})
+		m.self.Send(events.ImageChanged{Image: m.latest})
 	}
 	for _, s := range m.shards {
 		clear(s.asked) // the answers may be lost
@@ -177,7 +177,7 @@ func (m *Manager) Started(ctx *runtime.Context) {
 func (m *Manager) Receive(ctx *runtime.Context, msg any) {
 	m.now = ctx.Steady()
 	switch x := msg.(type) {
-	case news.ImageChanged:
+	case events.ImageChanged:
 		m.imageChanged(x.Image)
 	case raft.LeaderInfo:
 		if s := m.shards[x.ShardID]; s != nil {

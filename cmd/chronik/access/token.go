@@ -19,7 +19,7 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
 
-	"chronik/actors/serve/login/oauth"
+	"chronik/actors/serve/sasl/oauth"
 	"chronik/protocol/text"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/oauth2/clientcredentials"
 
-	"chronik/actors/serve/login/oauth"
-	"chronik/actors/serve/login/oauth/oauthtest"
+	"chronik/actors/serve/sasl/oauth"
+	"chronik/actors/serve/sasl/oauth/oauthtest"
 )
 
 func tokenTestFile(t *testing.T, content string) string {

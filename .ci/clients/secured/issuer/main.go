@@ -15,7 +15,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"chronik/actors/serve/login/oauth/oauthtest"
+	"chronik/actors/serve/sasl/oauth/oauthtest"
 )
 
 // lifetime is that of the tokens of the token endpoint, in seconds.

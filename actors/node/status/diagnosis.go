@@ -1,0 +1,112 @@
+package status
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"chronik/actors/health/doctor"
+	"chronik/actors/serve/handlers"
+	"chronik/actors/serve/httpapi/admin"
+	"chronik/cluster/metafsm"
+)
+
+// Diagnosis answers who asks what is wrong.
+func (x *Examiner) Diagnosis() (*admin.Diagnosis, error) {
+	last := x.last.Load()
+	switch {
+	case last == nil || !x.Ready.Load():
+		return nil, errors.New(cmp.Or(x.Status(), "the node is starting or stopping"))
+	case x.Since(last.at) > examineLimit:
+		return nil, fmt.Errorf("the node does not get on with examining itself since %s: restart it", last.at.Format(time.TimeOnly))
+	}
+	image := x.Image.Load()
+	d := &admin.Diagnosis{Node: x.ID(), Name: x.Name, Peers: x.peers(image), Findings: []admin.Finding{}}
+	for _, f := range last.findings {
+		f.Nodes = []int32{d.Node}
+		x.addHurt(image, &f)
+		if f.Kind == admin.KindStuckActor {
+			f.Actor = x.actorState(f.Subject)
+		}
+		d.Findings = append(d.Findings, f)
+	}
+	return d, nil
+}
+
+// peers returns the other nodes.
+func (x *Examiner) peers(image *metafsm.Image) []admin.Peer {
+	out, view := []admin.Peer{}, x.Peers.View()
+	for _, broker := range image.Brokers() {
+		if broker.ID == x.ID() {
+			continue
+		}
+		e, _ := view.Find(broker.Name)
+		out = append(out, admin.Peer{ID: broker.ID, Name: broker.Name, AdminAddr: e.AdminAddr})
+	}
+	return out
+}
+
+// addHurt names the topics of a finding's shard, and the groups that have their
+// coordinator in what it names.
+func (x *Examiner) addHurt(image *metafsm.Image, f *admin.Finding) {
+	f.Topics, f.Groups = slices.Clone(f.Topics), slices.Clone(f.Groups)
+	if shards := slices.DeleteFunc(append([]uint64{f.Shard}, f.Shards...), func(id uint64) bool { return image.Shard(id) == nil }); len(shards) > 0 {
+		f.Topics = topicsOf(image, shards)
+	}
+	for _, t := range f.Topics {
+		if t.Topic != handlers.OffsetsTopic {
+			continue
+		}
+		x.mu.Lock()
+		for _, p := range t.Partitions {
+			for _, s := range x.standings[p] {
+				f.Groups = append(f.Groups, s.Group)
+			}
+		}
+		x.mu.Unlock()
+	}
+	f.Topics, f.Groups = f.Topics[:min(len(f.Topics), hurtMax)], f.Groups[:min(len(f.Groups), hurtMax)]
+	if f.Topics == nil {
+		f.Topics = []admin.TopicPartitions{}
+	}
+	if f.Groups == nil {
+		f.Groups = []string{}
+	}
+}
+
+// topicsOf returns the partitions that shards carry, by topic.
+func topicsOf(image *metafsm.Image, shards []uint64) []admin.TopicPartitions {
+	byTopic := make(map[string][]int32)
+	for _, shard := range shards {
+		for id := range image.Shard(shard).Partitions() {
+			if t, p, ok := image.Partition(id); ok {
+				byTopic[t.Name] = append(byTopic[t.Name], p.Index)
+			}
+		}
+	}
+	out := make([]admin.TopicPartitions, 0, len(byTopic))
+	for _, name := range slices.Sorted(maps.Keys(byTopic)) {
+		slices.Sort(byTopic[name])
+		out = append(out, admin.TopicPartitions{Topic: name, Partitions: byTopic[name]})
+	}
+	return out
+}
+
+// actorState looks into an actor, if it still does not get on.
+func (x *Examiner) actorState(name string) *admin.ActorState {
+	for _, a := range x.System.Backlogs(doctor.HotAfter) {
+		if a.Ref.Name() != name {
+			continue
+		}
+		out := &admin.ActorState{Depth: a.Depth, Messages: []admin.MailboxMessage{}}
+		for _, w := range a.Inspect() {
+			out.Messages = append(out.Messages, admin.MailboxMessage{Type: w.Type, Count: w.Count, WaitedSeconds: w.Waited.Seconds()})
+		}
+		out.Stack = string(a.Stack)
+		return out
+	}
+	return nil
+}

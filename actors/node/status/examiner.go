@@ -1,0 +1,180 @@
+package status
+
+import (
+	"encoding/json"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"chronik/actors/health/doctor"
+	"chronik/actors/node/core"
+	"chronik/actors/serve/httpapi/admin"
+	"chronik/cluster/groupfsm"
+	"chronik/cluster/metafsm"
+)
+
+const (
+	// examineInterval is how often a node looks at itself.
+	examineInterval = time.Second
+	// examineLimit is how old the last look may be; an older one means that the look
+	// itself hangs.
+	examineLimit = 10 * time.Second
+	// hurtMax bounds the topics and the groups that a finding names.
+	hurtMax = 100
+)
+
+// Examiner looks at a node, beside its actors: one of them could be stuck like those that it is
+// to find.
+type Examiner struct {
+	*core.Node
+	// Predecessor returns the previous incarnation that the node has yet to replace, or nil. It
+	// must be set before Start.
+	Predecessor func(*metafsm.Image) *metafsm.Broker
+
+	more func(*doctor.Facts)
+
+	last   atomic.Pointer[examination]
+	fsync  time.Duration // the last known mean
+	syncs  uint64
+	synced time.Duration
+	probe  probe
+
+	load    load // what clients do, for those who look
+	txns    txnWatch
+	givenUp givenUp
+
+	hung     []doctor.Transaction // as of searched
+	searched time.Time
+
+	unserved map[uint64]time.Time // since when shards are led here that do not serve
+
+	lagging  atomic.Pointer[[]string] // why the node has not caught up; nil once it has
+	electing elections
+	stalled  atomic.Pointer[[]uint64] // shards without a leader beyond leaderlessGrace; nil for none
+
+	mu        sync.Mutex
+	standings map[int32][]groupfsm.Standing // by partition of __consumer_offsets
+}
+
+// New returns a node's examiner, which answers those of others from now on. more adds the facts
+// of the node's clients.
+func New(n *core.Node, more func(*doctor.Facts)) *Examiner {
+	x := &Examiner{Node: n, more: more}
+	x.measureTxns()
+	core.Handle(n, methodTails, core.Plain(x.ownTails))
+	core.Handle(n, methodOutlook, core.Plain(func(*struct{}) ([]byte, error) {
+		o, err := x.outlook()
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(o)
+	}))
+	return x
+}
+
+// Measure registers the metrics of what the node hosts.
+func (x *Examiner) Measure() { x.Metrics.MustRegister(newReplication(x), newLoadMetrics(x)) }
+
+// Start has the node examined until it stops.
+func (x *Examiner) Start() {
+	x.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Namespace: "chronik", Subsystem: "doctor", Name: "findings",
+		Help: "What this node finds wrong now with itself and with the shards that it leads.",
+	}, func() float64 {
+		if last := x.last.Load(); last != nil {
+			return float64(len(last.findings))
+		}
+		return 0
+	}), &found{x, prometheus.NewDesc("chronik_doctor_found",
+		"What this node finds wrong now, by kind; 'chronik doctor check' says what to do.", []string{"kind"}, nil)})
+	x.startCatchUp()
+	x.Go("examiner", func() {
+		var record doctor.Record
+		for {
+			facts := x.facts()
+			x.TellMeta()
+			x.watchLeaders(facts.Now)
+			x.SetDelay(delayOf(facts))
+			findings := record.Examine(facts)
+			x.logFindings(findings)
+			x.last.Store(&examination{x.Work.Now(), findings})
+			if x.Pause(x.Living, examineInterval-x.Since(facts.Now)) != nil {
+				return
+			}
+		}
+	})
+}
+
+// Announcement is what each heartbeat to another node carries. A node that does not get on
+// with examining itself serves badly, whatever it found last.
+func (x *Examiner) Announcement() []byte {
+	if last := x.last.Load(); last != nil {
+		if late := x.Since(last.at) - examineInterval; late >= doctor.StuckAfter {
+			x.SetDelay(late.Truncate(time.Second))
+		}
+	}
+	return x.Leaders.Announcement(x.ID())
+}
+
+type examination struct {
+	at       time.Time
+	findings []admin.Finding
+}
+
+// SetStandings is called on a coordinator's turn.
+func (x *Examiner) SetStandings(partition int32, groups []groupfsm.Standing) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.standings == nil {
+		x.standings = make(map[int32][]groupfsm.Standing)
+	}
+	x.standings[partition] = groups
+}
+
+// found shows what this node finds wrong, by kind.
+type found struct {
+	health *Examiner
+	kinds  *prometheus.Desc
+}
+
+// Describe implements prometheus.Collector.
+func (f *found) Describe(ch chan<- *prometheus.Desc) { ch <- f.kinds }
+
+// Collect implements prometheus.Collector.
+func (f *found) Collect(ch chan<- prometheus.Metric) {
+	counts := make(map[string]int)
+	if last := f.health.last.Load(); last != nil {
+		for i := range last.findings {
+			counts[last.findings[i].Kind]++
+		}
+	}
+	for _, kind := range doctor.Kinds() {
+		ch <- prometheus.MustNewConstMetric(f.kinds, prometheus.GaugeValue, float64(counts[kind]), kind)
+	}
+}
+
+// logFindings logs what is new and what is over.
+func (x *Examiner) logFindings(now []admin.Finding) {
+	var before []admin.Finding
+	if last := x.last.Load(); last != nil {
+		before = last.findings
+	}
+	in := func(all []admin.Finding, f *admin.Finding) bool {
+		return slices.ContainsFunc(all, func(o admin.Finding) bool {
+			return o.Kind == f.Kind && o.Subject == f.Subject && o.Problem == f.Problem
+		})
+	}
+	for i := range now {
+		if f := &now[i]; !in(before, f) {
+			x.Logger.Warn().Str("kind", f.Kind).Str("subject", f.Subject).Time("since", f.Since).Str("problem", f.Problem).Msg("something is wrong")
+		}
+	}
+	for i := range before {
+		if f := &before[i]; !in(now, f) {
+			x.Logger.Info().Str("kind", f.Kind).Str("subject", f.Subject).Str("problem", f.Problem).Msg("it is over")
+		}
+	}
+}

@@ -1,0 +1,310 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"chronik/actors/coordinators/groups"
+	"chronik/actors/serve/httpapi/admin"
+	"chronik/cluster/groupfsm"
+	"chronik/cluster/metafsm"
+	"chronik/protocol/batch"
+	"chronik/wal/partlog"
+)
+
+const (
+	// loadPatience is how long who looks waits for what the node has to look up. After it
+	// there is what was seen last.
+	loadPatience = 200 * time.Millisecond
+	// coordinatorPatience is how long coordinators may take to say how far groups are.
+	coordinatorPatience = 2 * time.Second
+	// rateSpan is the least time between two looks that tell a rate.
+	rateSpan = time.Second
+	// agesMax bounds the partitions whose oldest unread record is looked up in one go.
+	agesMax = 10_000
+)
+
+// load knows what clients do here, see [admin.Load]. It looks only when somebody asks, so
+// that it costs a node nothing that nobody watches.
+type load struct {
+	mu      sync.Mutex
+	looking chan struct{} // closed when the look under way is over; nil for none
+	last    admin.Load
+	topics  map[metafsm.TopicID]*topicLoad // owned by the look under way
+	times   map[place]int64                // likewise: timestamps of records that groups read next
+}
+
+type topicLoad struct {
+	admin.TopicLoad
+	since    time.Time // of the last rate
+	in, out  int64     // records at that time
+	lastSeen time.Time
+}
+
+// place is an offset in a partition.
+type place struct {
+	partition uint64
+	offset    int64
+}
+
+// Load returns what clients do here. It does not wait longer than [loadPatience].
+func (x *Examiner) Load() admin.Load {
+	l := &x.load
+	l.mu.Lock()
+	looking := l.looking
+	if looking == nil {
+		looking = make(chan struct{})
+		l.looking = looking
+		x.Work.Go("load", func() {
+			now := x.lookAtLoad()
+			l.mu.Lock()
+			l.last, l.looking = now, nil
+			l.mu.Unlock()
+			close(looking)
+		})
+	}
+	l.mu.Unlock()
+	x.Wait(context.Background(), looking, loadPatience)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.last
+}
+
+func (x *Examiner) lookAtLoad() admin.Load {
+	image := x.Image.Load()
+	if image == nil || !x.Ready.Load() {
+		return admin.Load{Topics: []admin.TopicLoad{}, Groups: []admin.GroupLag{}}
+	}
+	return admin.Load{Topics: x.topicLoads(image, x.Work.Now()), Groups: x.groupLags(image), Txns: x.txnLoad()}
+}
+
+// topicLoads adds up what went through the partitions that are hosted here since the last
+// look, by topic.
+func (x *Examiner) topicLoads(image *metafsm.Image, now time.Time) []admin.TopicLoad {
+	l := &x.load
+	if l.topics == nil {
+		l.topics = make(map[metafsm.TopicID]*topicLoad)
+	}
+	out := make([]admin.TopicLoad, 0, image.NumTopics())
+	for t := range image.Topics() {
+		s := l.topics[t.ID]
+		if s == nil {
+			s = &topicLoad{TopicLoad: admin.TopicLoad{Topic: t.Name}, since: now}
+			l.topics[t.ID] = s
+		}
+		s.lastSeen, s.Bytes, s.Partitions = now, 0, 0
+		for i := range t.Partitions {
+			h := x.Table.Get(t.Partitions[i].ID)
+			if h == nil {
+				continue
+			}
+			s.RecordsIn += h.Traffic.RecordsIn.Swap(0)
+			s.BytesIn += h.Traffic.BytesIn.Swap(0)
+			s.RecordsOut += h.Traffic.RecordsOut.Swap(0)
+			s.BytesOut += h.Traffic.BytesOut.Swap(0)
+			if log := h.Log(); log != nil && h.Role.Load().Local {
+				s.Partitions++
+				s.Bytes += log.View().KnownBytes()
+			}
+		}
+		if span := now.Sub(s.since); span >= rateSpan {
+			s.InRate, s.OutRate = float64(s.RecordsIn-s.in)/span.Seconds(), float64(s.RecordsOut-s.out)/span.Seconds()
+			s.since, s.in, s.out = now, s.RecordsIn, s.RecordsOut
+		}
+		if s.Partitions > 0 || s.RecordsIn+s.RecordsOut > 0 {
+			out = append(out, s.TopicLoad)
+		}
+	}
+	maps.DeleteFunc(l.topics, func(_ metafsm.TopicID, s *topicLoad) bool { return s.lastSeen != now }) // deleted
+	return out
+}
+
+// positions asks the coordinators here how far their groups have read.
+func (x *Examiner) positions() (out []groupfsm.Position) {
+	refs := x.Groups.Refs()
+	var mu sync.Mutex // guards told
+	told, all := make(map[int][]groupfsm.Position), make(chan struct{})
+	for i, ref := range refs {
+		ref.Send(&groups.PositionsAsked{Reply: func(positions []groupfsm.Position) {
+			mu.Lock()
+			defer mu.Unlock()
+			if _, again := told[i]; !again { // one that fails may answer twice
+				if told[i] = positions; len(told) == len(refs) {
+					close(all)
+				}
+			}
+		}})
+	}
+	if len(refs) > 0 {
+		x.Wait(context.Background(), all, coordinatorPatience)
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	for i := range refs {
+		out = append(out, told[i]...)
+	}
+	return out
+}
+
+// groupLags compares how far the groups have read with the ends of their partitions.
+func (x *Examiner) groupLags(image *metafsm.Image) []admin.GroupLag {
+	out := []admin.GroupLag{}
+	all := x.positions()
+	tails := x.tails(image, all)
+	now := x.Clock.Latest().UnixMilli()
+	for _, g := range all {
+		first := len(out) // commits are sorted by topic
+		for _, c := range g.Commits {
+			t, known := tails[c]
+			if !known {
+				continue
+			}
+			if n := len(out); n == first || out[n-1].Topic != c.Topic {
+				out = append(out, admin.GroupLag{Group: g.Group, State: g.State.String(), Members: g.Members, Topic: c.Topic, LagSeconds: new(0.0)})
+			}
+			lag := &out[len(out)-1]
+			lag.Lag += max(t.End-c.Offset, 0)
+			switch {
+			case t.End <= c.Offset:
+			case t.Milli < 0:
+				lag.LagSeconds = nil
+			case lag.LagSeconds != nil:
+				*lag.LagSeconds = max(*lag.LagSeconds, float64(now-t.Milli)/1000)
+			}
+		}
+	}
+	return out
+}
+
+// tail is what follows a group's offset in a partition.
+type tail struct {
+	End   int64 `msgpack:"end"`
+	Milli int64 `msgpack:"milli"` // timestamp of the next record, -1 if it is not known or there is none
+}
+
+const (
+	// methodTails asks for the ends of partitions, and how old their records at some offsets are.
+	methodTails = "groups.tails"
+	// tailsPatience is how long another node may take to answer.
+	tailsPatience = time.Second
+)
+
+type tailsRequest struct {
+	Partitions []uint64 `msgpack:"partitions"`
+	Offsets    []int64  `msgpack:"offsets"`
+}
+
+type tailsResponse struct {
+	Tails []tail `msgpack:"tails"` // End is -1 for a partition that is not there
+}
+
+// tails returns what follows the groups' offsets. Partitions that are not hosted here are
+// asked for at their leaders; what nobody tells is left out.
+func (x *Examiner) tails(image *metafsm.Image, all []groupfsm.Position) map[groupfsm.Commit]tail {
+	out := make(map[groupfsm.Commit]tail)
+	elsewhere, wanted := make(map[string]*tailsRequest), make(map[string][]groupfsm.Commit)
+	before, times, budget := x.load.times, make(map[place]int64), agesMax
+	defer func() { x.load.times = times }()
+	for _, g := range all {
+		for _, c := range g.Commits {
+			t := image.Topic(c.Topic)
+			if _, done := out[c]; done || t == nil || c.Partition < 0 || int(c.Partition) >= len(t.Partitions) {
+				continue
+			}
+			p := &t.Partitions[c.Partition]
+			at := place{p.ID, c.Offset}
+			if next := x.tailOf(at, before, &budget); next.End >= 0 {
+				out[c] = next
+				if next.Milli >= 0 {
+					times[at] = next.Milli
+				}
+				continue
+			}
+			leader, err := x.LeaderOf(p.Shard)
+			if err != nil || leader.ID == x.ID() {
+				continue
+			}
+			req := elsewhere[leader.Name]
+			if req == nil {
+				req = new(tailsRequest)
+				elsewhere[leader.Name] = req
+			}
+			req.Partitions, req.Offsets = append(req.Partitions, p.ID), append(req.Offsets, c.Offset)
+			wanted[leader.Name] = append(wanted[leader.Name], c)
+		}
+	}
+	ctx, cancel := x.Work.Within(context.Background(), tailsPatience)
+	defer cancel()
+	for peer, req := range elsewhere {
+		var resp tailsResponse
+		if x.CallBulk(ctx, peer, methodTails, req, &resp) != nil || len(resp.Tails) != len(req.Partitions) {
+			continue // an older version, or it is away
+		}
+		for i, t := range resp.Tails {
+			if t.End >= 0 {
+				out[wanted[peer][i]] = t
+			}
+		}
+	}
+	return out
+}
+
+// ownTails answers methodTails.
+func (x *Examiner) ownTails(req *tailsRequest) (*tailsResponse, error) {
+	resp, budget := new(tailsResponse), agesMax
+	for i, id := range req.Partitions[:min(len(req.Partitions), len(req.Offsets))] {
+		resp.Tails = append(resp.Tails, x.tailOf(place{id, req.Offsets[i]}, nil, &budget))
+	}
+	return resp, nil
+}
+
+// tailOf looks into a partition that is hosted here, and into the batch at an offset unless its
+// time is known, as long as the budget lasts.
+func (x *Examiner) tailOf(at place, times map[place]int64, budget *int) tail {
+	h := x.Table.Get(at.partition)
+	if h == nil || h.Log() == nil {
+		return tail{End: -1, Milli: -1}
+	}
+	v := h.Log().View()
+	out := tail{End: v.HighWatermark(), Milli: -1}
+	offset := max(at.offset, v.LogStart())
+	if offset >= out.End {
+		return out
+	}
+	if milli, known := times[at]; known && offset == at.offset {
+		out.Milli = milli
+		return out
+	}
+	if *budget <= 0 {
+		return out
+	}
+	*budget--
+	var r partlog.Read
+	defer r.Release()
+	if v.Read(&r, offset, 0, true, out.End) == nil && r.Bytes > 0 {
+		out.Milli = batch.Batch(r.Bufs[0]).MaxTimestamp()
+	}
+	return out
+}
+
+// most returns the n elements that come first by an order, and how many are left out.
+func most[T any](all []T, n int, order func(a, b T) int) ([]T, int) {
+	if len(all) <= n {
+		return all, 0
+	}
+	all = slices.Clone(all)
+	slices.SortFunc(all, order)
+	return all[:n], len(all) - n
+}
+
+func busier(a, b admin.TopicLoad) int {
+	return cmp.Or(cmp.Compare(b.BytesIn+b.BytesOut, a.BytesIn+a.BytesOut), cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Topic, b.Topic))
+}
+
+func further(a, b admin.GroupLag) int {
+	return cmp.Or(cmp.Compare(b.Lag, a.Lag), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic))
+}

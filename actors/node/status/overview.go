@@ -1,0 +1,124 @@
+package status
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync"
+
+	"chronik/actors/health/doctor"
+	"chronik/actors/node/core"
+	"chronik/actors/serve/httpapi/admin"
+	"chronik/cluster/metafsm"
+)
+
+const (
+	// methodOutlook asks a node what it finds wrong and what clients do there.
+	methodOutlook = "health.outlook"
+	// outlookMax bounds the topics and the groups' topics of which a node tells others.
+	outlookMax = 1000
+)
+
+// outlook is a node's part of an overview, as JSON: it only ever gets new fields.
+type outlook struct {
+	Diagnosis *admin.Diagnosis `json:"diagnosis"`
+	Load      admin.Load       `json:"load"`
+}
+
+func (x *Examiner) outlook() (*outlook, error) {
+	d, err := x.Diagnosis()
+	if err != nil {
+		return nil, err
+	}
+	now := x.Load()
+	now.Topics, _ = most(now.Topics, outlookMax, busier)
+	now.Groups, _ = most(now.Groups, outlookMax, further)
+	return &outlook{d, now}, nil
+}
+
+// Overview shows the cluster at a glance. Who does not answer within a second is named.
+func (x *Examiner) Overview(ctx context.Context) (*admin.Overview, error) {
+	own, err := x.outlook()
+	if err != nil {
+		return nil, err
+	}
+	out := &admin.Overview{Notes: []string{}}
+	all := []*outlook{own}
+	var mu sync.Mutex // guards both while the others are asked
+	asking, cancel := x.Work.Within(ctx, core.AnswerTimeout)
+	defer cancel()
+	silent, nodes := new(admin.Diagnosis), x.Image.Load().Brokers()
+	x.Each("overview", len(nodes)+1, func(i int) {
+		if i == len(nodes) {
+			out.Cluster, err = x.Cluster(ctx)
+			return
+		}
+		n := nodes[i]
+		if n.ID == x.ID() {
+			return
+		}
+		o, err := x.askOutlook(asking, n)
+		mu.Lock()
+		defer mu.Unlock()
+		switch {
+		case err == nil:
+			all = append(all, o)
+		case x.IsLinked(n.Name):
+			out.Notes = append(out.Notes, fmt.Sprintf("node %d does not tell how it is: %v", n.ID, err))
+		default:
+			silent.Findings = append(silent.Findings, doctor.Silence(n.ID, core.LabelOf(n), "this node does not reach it"))
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	told := []*admin.Diagnosis{silent}
+	topics := make(map[string]*admin.TopicLoad)
+	for _, o := range all {
+		told = append(told, o.Diagnosis)
+		out.Groups = append(out.Groups, o.Load.Groups...)
+		out.Txns.Open += o.Load.Txns.Open
+		out.Txns.OldestSeconds = max(out.Txns.OldestSeconds, o.Load.Txns.OldestSeconds)
+		for _, t := range o.Load.Topics {
+			addLoad(topics, t)
+		}
+	}
+	out.Findings = doctor.Merge(told)
+	out.Topics = make([]admin.TopicLoad, 0, len(topics))
+	for _, t := range topics {
+		out.Topics = append(out.Topics, *t)
+	}
+	return out, nil
+}
+
+func addLoad(all map[string]*admin.TopicLoad, t admin.TopicLoad) {
+	sum := all[t.Topic]
+	if sum == nil {
+		all[t.Topic] = &t
+		return
+	}
+	sum.Partitions += t.Partitions
+	sum.Bytes += t.Bytes
+	sum.RecordsIn += t.RecordsIn
+	sum.BytesIn += t.BytesIn
+	sum.RecordsOut += t.RecordsOut
+	sum.BytesOut += t.BytesOut
+	sum.InRate += t.InRate
+	sum.OutRate += t.OutRate
+}
+
+func (x *Examiner) askOutlook(ctx context.Context, n *metafsm.Broker) (*outlook, error) {
+	var raw []byte
+	if err := x.CallBulk(ctx, n.Name, methodOutlook, struct{}{}, &raw); err != nil {
+		return nil, err
+	}
+	o := new(outlook)
+	if err := json.Unmarshal(raw, o); err != nil {
+		return nil, err
+	}
+	if o.Diagnosis == nil {
+		return nil, errors.New("its answer is incomplete")
+	}
+	return o, nil
+}

@@ -1,0 +1,79 @@
+package status
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"chronik/cluster/metafsm"
+	"chronik/cluster/placement"
+)
+
+// replication shows how the shards are that this node has replicas of. It looks
+// at each scrape, so that Raft counts nothing for it.
+type replication struct {
+	x                           *Examiner
+	led, leaderless, under, lag *prometheus.Desc
+}
+
+func newReplication(x *Examiner) *replication {
+	desc := func(name, help string, labels ...string) *prometheus.Desc {
+		return prometheus.NewDesc("chronik_raft_"+name, help, labels, nil)
+	}
+	return &replication{
+		x:          x,
+		led:        desc("led_shards", "Shards that this node leads."),
+		leaderless: desc("leaderless_shards", "Shards with a replica here that knows no leader: nothing can be written to them through this node."),
+		under:      desc("under_replicated_shards", "Shards led here of which fewer voters are in sync than there should be."),
+		lag:        desc("follower_lag_entries", "Entries that a node's replicas lack of the shards led here; of its shards the one that lacks most.", "peer"),
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (r *replication) Describe(ch chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{r.led, r.leaderless, r.under, r.lag} {
+		ch <- d
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (r *replication) Collect(ch chan<- prometheus.Metric) {
+	image := r.x.Image.Load()
+	if image == nil {
+		return // the node is starting
+	}
+	var led, leaderless, under int
+	lags := make(map[int32]uint64)
+	for _, s := range image.Shards() {
+		own, here := s.Replica(r.x.ID())
+		if !here {
+			continue
+		}
+		if r.x.Raft.Leader(s.ID, own.ReplicaID).LeaderID == 0 {
+			leaderless++
+		}
+		p, leads := r.x.Progress(s.ID)
+		if !leads {
+			continue
+		}
+		led++
+		level := 0
+		for _, f := range p.Replicas {
+			if member, ok := s.Replica(f.NodeID); ok && member.Role == metafsm.Voter && f.InSync {
+				level++
+			}
+			if f.ID != p.Leader && f.Match > 0 { // one that is away since before this term has no lag that is known
+				lags[f.NodeID] = max(lags[f.NodeID], p.Last-min(p.Last, f.Match))
+			}
+		}
+		if level < placement.WantedVoters(image, s, r.x.Placement()) {
+			under++
+		}
+	}
+	for d, n := range map[*prometheus.Desc]int{r.led: led, r.leaderless: leaderless, r.under: under} {
+		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(n))
+	}
+	for node, n := range lags {
+		if broker := image.Broker(node); broker != nil {
+			ch <- prometheus.MustNewConstMetric(r.lag, prometheus.GaugeValue, float64(n), broker.Name)
+		}
+	}
+}

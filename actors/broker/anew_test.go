@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/internal/tier"
+	"chronik/protocol/adminapi"
 	"chronik/wal"
 	"chronik/wal/vfs"
 )
@@ -273,7 +273,7 @@ func TestNodeWithANewDiskTakesItsPlace(t *testing.T) {
 		}
 		return named == 2
 	})
-	require.Contains(t, refused(ctx, t, late, admin.Change{Action: admin.ActionDrain, Node: cfg.Name}), "are both called "+cfg.Name)
+	require.Contains(t, refused(ctx, t, late, adminapi.Change{Action: adminapi.ActionDrain, Node: cfg.Name}), "are both called "+cfg.Name)
 	require.Len(t, status(ctx, t, late).Nodes, 4)
 }
 

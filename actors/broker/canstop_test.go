@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 // Goal: a node cannot be stopped while another one is down or needs a snapshot, or while it has the
@@ -20,7 +20,7 @@ func TestCanStopFollowsTheCluster(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	c := slowSnapshotTrio(ctx, t)
-	ask := func(query string) (check admin.StopCheck) {
+	ask := func(query string) (check adminapi.StopCheck) {
 		adminRequest(ctx, t, c.b[0], http.MethodGet, "/api/v1/cluster/can-stop?"+query, nil, &check)
 		return check
 	}

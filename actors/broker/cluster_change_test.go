@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/internal/tier"
+	"chronik/protocol/adminapi"
 )
 
 // adminRequest speaks to a node's admin address.
@@ -41,21 +41,21 @@ func adminRequest(ctx context.Context, t *testing.T, b *broker.Broker, method, p
 }
 
 // status returns what a node says of the cluster, as it is now.
-func status(ctx context.Context, t *testing.T, b *broker.Broker) *admin.Cluster {
+func status(ctx context.Context, t *testing.T, b *broker.Broker) *adminapi.Cluster {
 	t.Helper()
 	b.CatchUp(ctx)
-	var c admin.Cluster
+	var c adminapi.Cluster
 	code, failure := adminRequest(ctx, t, b, http.MethodGet, "/api/v1/cluster", nil, &c)
 	require.Equal(t, http.StatusOK, code, failure)
 	return &c
 }
 
 // pursue repeats a change until it is done.
-func pursue(ctx context.Context, t *testing.T, b *broker.Broker, c admin.Change) {
+func pursue(ctx context.Context, t *testing.T, b *broker.Broker, c adminapi.Change) {
 	t.Helper()
 	var last []any // answer
 	eventually(t, func() bool {
-		var p admin.Progress
+		var p adminapi.Progress
 		code, failure := adminRequest(ctx, t, b, http.MethodPost, "/api/v1/cluster/"+c.Action, c, &p)
 		require.NotEqual(t, http.StatusConflict, code, failure)
 		last = []any{code, failure, p}
@@ -65,10 +65,10 @@ func pursue(ctx context.Context, t *testing.T, b *broker.Broker, c admin.Change)
 
 // refused asks for a change that cannot be, and returns why. Between two leaders of the metadata no
 // node knows.
-func refused(ctx context.Context, t *testing.T, b *broker.Broker, c admin.Change) string {
+func refused(ctx context.Context, t *testing.T, b *broker.Broker, c adminapi.Change) string {
 	t.Helper()
 	for {
-		code, failure := adminRequest(ctx, t, b, http.MethodPost, "/api/v1/cluster/"+c.Action, c, &admin.Progress{})
+		code, failure := adminRequest(ctx, t, b, http.MethodPost, "/api/v1/cluster/"+c.Action, c, &adminapi.Progress{})
 		if code == http.StatusServiceUnavailable && ctx.Err() == nil {
 			continue
 		}
@@ -84,11 +84,11 @@ func TestChangeNeedsPresentMetadata(t *testing.T) {
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	undrain := admin.Change{Action: admin.ActionUndrain, Node: "1"}
+	undrain := adminapi.Change{Action: adminapi.ActionUndrain, Node: "1"}
 	pursue(ctx, t, c.b[0], undrain)
 	c.stop(1)
 	c.stop(2)
-	code, failure := adminRequest(ctx, t, c.b[0], http.MethodPost, "/api/v1/cluster/undrain", undrain, &admin.Progress{})
+	code, failure := adminRequest(ctx, t, c.b[0], http.MethodPost, "/api/v1/cluster/undrain", undrain, &adminapi.Progress{})
 	require.Equal(t, http.StatusServiceUnavailable, code)
 	require.Contains(t, failure, "metadata: no leader to confirm what this node knows")
 }
@@ -103,10 +103,10 @@ func TestNodesAreDrainedAndRemoved(t *testing.T) {
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	require.Contains(t, refused(ctx, t, c.b[0], admin.Change{Action: admin.ActionDrain, Node: "3"}), "no other live broker can take the replica of broker 3 over")
-	require.Contains(t, refused(ctx, t, c.b[0], admin.Change{Action: admin.ActionRemove, Node: "3"}), "is running")
-	require.Contains(t, refused(ctx, t, c.b[0], admin.Change{Action: admin.ActionRemove, Node: "nobody"}), "there is no node nobody")
-	require.Contains(t, refused(ctx, t, c.b[0], admin.Change{Action: admin.ActionTransfer, Shard: 99, Node: "1"}), "there is no shard 99")
+	require.Contains(t, refused(ctx, t, c.b[0], adminapi.Change{Action: adminapi.ActionDrain, Node: "3"}), "no other live broker can take the replica of broker 3 over")
+	require.Contains(t, refused(ctx, t, c.b[0], adminapi.Change{Action: adminapi.ActionRemove, Node: "3"}), "is running")
+	require.Contains(t, refused(ctx, t, c.b[0], adminapi.Change{Action: adminapi.ActionRemove, Node: "nobody"}), "there is no node nobody")
+	require.Contains(t, refused(ctx, t, c.b[0], adminapi.Change{Action: adminapi.ActionTransfer, Shard: 99, Node: "1"}), "there is no shard 99")
 
 	cl, err := newClient(c.seeds(), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	require.NoError(t, err)
@@ -136,7 +136,7 @@ func TestNodesAreDrainedAndRemoved(t *testing.T) {
 	}()
 	i3, third := c.byNode(3)
 	_, first := c.byNode(1)
-	pursue(ctx, t, first, admin.Change{Action: admin.ActionDrain, Node: "3"})
+	pursue(ctx, t, first, adminapi.Change{Action: adminapi.ActionDrain, Node: "3"})
 	produce()
 	for _, n := range status(ctx, t, first).Nodes {
 		if n.ID == 3 {
@@ -145,7 +145,7 @@ func TestNodesAreDrainedAndRemoved(t *testing.T) {
 		}
 	}
 	leadersAreTold(ctx, t, cl, 3)
-	pursue(ctx, t, first, admin.Change{Action: admin.ActionRebalance})
+	pursue(ctx, t, first, adminapi.Change{Action: adminapi.ActionRebalance})
 	leads(t, status(ctx, t, first))
 
 	// A drained node gets nothing, whoever looks for a place, until it is told.
@@ -153,38 +153,38 @@ func TestNodesAreDrainedAndRemoved(t *testing.T) {
 	_, err = createWithin(ctx, kadm.NewClient(cl), 6, 3, nil, "after")
 	require.NoError(t, err)
 	require.NotContains(t, hosts(ctx, t, cl, "after"), int32(3))
-	require.Contains(t, refused(ctx, t, first, admin.Change{Action: admin.ActionDrain, Node: "4"}), "no other live broker can take")
-	pursue(ctx, t, late, admin.Change{Action: admin.ActionUndrain, Node: "3"})
+	require.Contains(t, refused(ctx, t, first, adminapi.Change{Action: adminapi.ActionDrain, Node: "4"}), "no other live broker can take")
+	pursue(ctx, t, late, adminapi.Change{Action: adminapi.ActionUndrain, Node: "3"})
 
 	// What was drained comes back: the fourth node's replicas go to the third.
-	pursue(ctx, t, third, admin.Change{Action: admin.ActionDrain, Node: "4"})
+	pursue(ctx, t, third, adminapi.Change{Action: adminapi.ActionDrain, Node: "4"})
 	produce()
 	leadersAreTold(ctx, t, cl, 4)
-	pursue(ctx, t, third, admin.Change{Action: admin.ActionUndrain, Node: "4"})
-	require.Contains(t, refused(ctx, t, third, admin.Change{Action: admin.ActionRemove, Node: "3", Force: true}), "cannot remove itself")
+	pursue(ctx, t, third, adminapi.Change{Action: adminapi.ActionUndrain, Node: "4"})
+	require.Contains(t, refused(ctx, t, third, adminapi.Change{Action: adminapi.ActionRemove, Node: "3", Force: true}), "cannot remove itself")
 	told := make(chan error, 1)
 	go func() { // as the program does
 		err := <-third.Fatal()
 		c.stop(i3)
 		told <- err
 	}()
-	pursue(ctx, t, late, admin.Change{Action: admin.ActionRemove, Node: "3", Force: true})
+	pursue(ctx, t, late, adminapi.Change{Action: adminapi.ActionRemove, Node: "3", Force: true})
 	require.ErrorIs(t, <-told, broker.ErrRemoved)
 	produce()
-	pursue(ctx, t, late, admin.Change{Action: admin.ActionRemove, Node: "3"}) // again
+	pursue(ctx, t, late, adminapi.Change{Action: adminapi.ActionRemove, Node: "3"}) // again
 
 	// Stopped, and removed without a replacement.
 	i2, _ := c.byNode(2)
 	c.stop(i2)
 	eventually(t, func() bool {
-		var p admin.Progress
-		code, _ := adminRequest(ctx, t, first, http.MethodPost, "/api/v1/cluster/remove", admin.Change{Node: "2"}, &p)
+		var p adminapi.Progress
+		code, _ := adminRequest(ctx, t, first, http.MethodPost, "/api/v1/cluster/remove", adminapi.Change{Node: "2"}, &p)
 		return code == http.StatusOK && p.Done
 	})
 	produce()
 	s := status(ctx, t, first)
 	require.Len(t, s.Nodes, 2)
-	require.Contains(t, refused(ctx, t, first, admin.Change{Action: admin.ActionRemove, Node: "4", Force: false}), "is running")
+	require.Contains(t, refused(ctx, t, first, adminapi.Change{Action: adminapi.ActionRemove, Node: "4", Force: false}), "is running")
 	readAll(ctx, t, kgo.SeedBrokers(first.Addrs().Kafka, late.Addrs().Kafka), acked)
 
 	_, err = broker.Start(ctx, c.cfgs[i3])
@@ -217,7 +217,7 @@ func hosts(ctx context.Context, t *testing.T, cl *kgo.Client, topic string) []in
 }
 
 // leads checks that no live node leads two data shards more than another.
-func leads(t *testing.T, c *admin.Cluster) {
+func leads(t *testing.T, c *adminapi.Cluster) {
 	t.Helper()
 	for i := range c.Shards {
 		if s := &c.Shards[i]; s.Kind == "data" {
@@ -238,7 +238,7 @@ func TestShardsMadeForATopicGoWithIt(t *testing.T) {
 	require.NoError(t, err)
 	defer cl.Close()
 	const usual = 7 // the metadata, and for each node one with data and one of coordinators
-	shards := func() []admin.Shard { return status(ctx, t, c.b[0]).Shards }
+	shards := func() []adminapi.Shard { return status(ctx, t, c.b[0]).Shards }
 	eventually(t, func() bool { return len(shards()) == usual })
 	_, err = createWithin(ctx, kadm.NewClient(cl), 6, 1, nil, "t")
 	require.NoError(t, err)

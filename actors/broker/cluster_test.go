@@ -21,9 +21,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/chaos/process"
 	"chronik/internal/tier"
+	"chronik/protocol/adminapi"
 )
 
 // trio is three brokers of one cluster, each on a directory of its own.
@@ -90,7 +90,7 @@ func (c *trio) tell() {
 			c.t.Logf("node %d: %v", i+1, err)
 			continue
 		}
-		var seen admin.Cluster
+		var seen adminapi.Cluster
 		err = json.NewDecoder(resp.Body).Decode(&seen)
 		resp.Body.Close()
 		c.t.Logf("node %d: %s, controller %d, %d moves, %q %v", i+1, resp.Status, seen.Controller, len(seen.Moves), seen.Problems, err)

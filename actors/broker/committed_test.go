@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"chronik/actors/broker"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/internal/tier"
+	"chronik/protocol/adminapi"
 	"chronik/wal/vfs"
 )
 
@@ -158,7 +158,7 @@ func TestTransactionsComeWithTheUpgradeUnderLoad(t *testing.T) {
 			}
 		})
 	}
-	pursue(ctx, t, b, admin.Change{Action: admin.ActionUpgrade})
+	pursue(ctx, t, b, adminapi.Change{Action: adminapi.ActionUpgrade})
 	for age := range ages {
 		producer := producerOf(age, kgo.TransactionalID(age), kgo.TransactionTimeout(patience))
 		require.NoError(t, transact(ctx, producer, age+" aborted", false))

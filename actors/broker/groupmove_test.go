@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/groupfsm"
 	"chronik/cluster/metafsm"
 	"chronik/internal/tier"
+	"chronik/protocol/adminapi"
 	"chronik/wal/invariant"
 )
 
@@ -49,7 +49,7 @@ func TestCoordinatorsAreWarmWhenLeadershipMoves(t *testing.T) {
 		if how == "transfer" {
 			next := c.b[(leader+1)%3]
 			for _, shard := range coordination(ctx, t, c.b[leader]) {
-				pursue(ctx, t, next, admin.Change{Action: admin.ActionTransfer, Shard: shard, Node: fmt.Sprint(next.NodeID())})
+				pursue(ctx, t, next, adminapi.Change{Action: adminapi.ActionTransfer, Shard: shard, Node: fmt.Sprint(next.NodeID())})
 			}
 		} else {
 			c.stop(leader)

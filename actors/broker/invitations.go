@@ -7,14 +7,14 @@ import (
 
 	"chronik/actors/peers/link"
 	"chronik/actors/serve/audit"
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 // invite issues a token with which one new node fetches the bundle from this node.
-func (b *Broker) invite(life time.Duration) (*admin.Invitation, error) {
+func (b *Broker) invite(life time.Duration) (*adminapi.Invitation, error) {
 	switch {
 	case b.cfg.Bundle == "" || b.cfg.ClusterTLS.Cert == "" || !b.cfg.AdminAccess.Login:
-		return nil, &admin.Refusal{Reason: "this node was not secured by --secure or --secure-bundle: new nodes need no token, only --join"}
+		return nil, &adminapi.Refusal{Reason: "this node was not secured by --secure or --secure-bundle: new nodes need no token, only --join"}
 	case !b.node.Ready.Load():
 		return nil, errors.New("this node is starting or stopping")
 	}
@@ -25,9 +25,9 @@ func (b *Broker) invite(life time.Duration) (*admin.Invitation, error) {
 	now := time.Now()
 	token, err := b.net.invited.Issue(b.net.raftAddr, b.net.gossip.Addr(), []byte(bundle), now, life)
 	if err != nil {
-		return nil, &admin.Refusal{Reason: err.Error()}
+		return nil, &adminapi.Refusal{Reason: err.Error()}
 	}
-	return &admin.Invitation{Token: token.Text(), Addr: token.Links, Expires: now.Add(life).UTC().Truncate(time.Second)}, nil
+	return &adminapi.Invitation{Token: token.Text(), Addr: token.Links, Expires: now.Add(life).UTC().Truncate(time.Second)}, nil
 }
 
 // answerInvited is link.Options.OnGuest.

@@ -12,8 +12,8 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/chaos"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/internal/tier"
+	"chronik/protocol/adminapi"
 )
 
 // leadersBy returns who leads each shard as one node sees it, -1 for nobody.
@@ -72,8 +72,8 @@ func TestR9CutLinkLeavesALeader(t *testing.T) {
 	c.agree(ctx, "who reaches both leads", func(l []int32) bool {
 		return !slices.ContainsFunc(l, func(leader int32) bool { return leader != both })
 	})
-	found := func(node int) []admin.Finding {
-		var d admin.Diagnosis
+	found := func(node int) []adminapi.Finding {
+		var d adminapi.Diagnosis
 		code, failure := adminRequest(ctx, t, c.b[node], http.MethodGet, "/api/v1/doctor", nil, &d)
 		require.Equal(t, http.StatusOK, code, failure)
 		return d.Findings
@@ -81,7 +81,7 @@ func TestR9CutLinkLeavesALeader(t *testing.T) {
 	for node := range 2 {
 		eventually(t, func() bool {
 			f := found(node)
-			return len(f) > 0 && f[0].Kind == admin.KindCutLink && f[0].Subject == fmt.Sprintf("link %d-%d", min(a, b), max(a, b))
+			return len(f) > 0 && f[0].Kind == adminapi.KindCutLink && f[0].Subject == fmt.Sprintf("link %d-%d", min(a, b), max(a, b))
 		})
 	}
 	clearFaults(t, c.b[0])

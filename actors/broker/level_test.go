@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/internal/tier"
+	"chronik/protocol/adminapi"
 )
 
 // finalized returns the levels that a node tells clients in ApiVersions.
@@ -70,7 +70,7 @@ func TestTwoLevelsLiveTogetherAndOlderProgramsAreRefused(t *testing.T) {
 		require.Equal(t, want, supported)
 		require.EqualValues(t, 1, final)
 	}
-	upgrade := admin.Change{Action: admin.ActionUpgrade}
+	upgrade := adminapi.Change{Action: adminapi.ActionUpgrade}
 	require.Contains(t, refused(ctx, t, c.b[2], upgrade), "the cluster stays at level 1: node ")
 
 	// One after the other gets the newer program.

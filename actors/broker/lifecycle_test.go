@@ -16,15 +16,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/internal/tier"
+	"chronik/protocol/adminapi"
 	"chronik/wal/vfs"
 )
 
 // moment is what all disks of a cluster held at once, and what clients had been told by then.
 type moment struct {
 	victim int // the node whose disk was about to change
-	change admin.Change
+	change adminapi.Change
 	gone   int // a node that does not run any more, -1 if there is none
 	disks  []*vfs.Mem
 	acked  map[spot]string
@@ -94,7 +94,7 @@ func (f *film) take() moment {
 }
 
 // watch films a node during a change, and its end.
-func (f *film) watch(victim int, change admin.Change, gone int, do func()) {
+func (f *film) watch(victim int, change adminapi.Change, gone int, do func()) {
 	f.mu.Lock()
 	f.now, f.shots, f.writes = moment{victim: victim, change: change, gone: gone}, nil, 0
 	f.mu.Unlock()
@@ -176,17 +176,17 @@ func filmChanges(t *testing.T, f *film, c *trio) {
 			}
 		}
 	})
-	film := func(victim int, change admin.Change, gone int) {
+	film := func(victim int, change adminapi.Change, gone int) {
 		f.watch(victim, change, gone, func() { pursue(ctx, t, c.b[0], change) })
 		t.Logf("%+v: node %d wrote %d times", change, victim, f.writes)
 	}
-	joins := admin.Change{Action: admin.ActionRebalance}
+	joins := adminapi.Change{Action: adminapi.ActionRebalance}
 	f.watch(3, joins, -1, func() { c.start(3) })
-	drain := admin.Change{Action: admin.ActionDrain, Node: fmt.Sprint(c.b[1].NodeID())}
+	drain := adminapi.Change{Action: adminapi.ActionDrain, Node: fmt.Sprint(c.b[1].NodeID())}
 	film(1, drain, -1)
-	pursue(ctx, t, c.b[0], admin.Change{Action: admin.ActionUndrain, Node: drain.Node})
+	pursue(ctx, t, c.b[0], adminapi.Change{Action: adminapi.ActionUndrain, Node: drain.Node})
 	film(1, joins, -1)
-	remove := admin.Change{Action: admin.ActionRemove, Node: fmt.Sprint(c.b[2].NodeID())}
+	remove := adminapi.Change{Action: adminapi.ActionRemove, Node: fmt.Sprint(c.b[2].NodeID())}
 	c.stop(2)
 	eventually(t, func() bool {
 		for _, n := range status(ctx, t, c.b[0]).Nodes {

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 func fromAdmin(t *testing.T, b *broker.Broker, path string) string {
@@ -69,12 +69,12 @@ func TestLoadByTopicAndGroup(t *testing.T) {
 			assert.Contains(c, metrics, want)
 		}
 	}, patience, 100*time.Millisecond)
-	var o admin.Overview
+	var o adminapi.Overview
 	require.NoError(t, json.Unmarshal([]byte(fromAdmin(t, b, "/api/v1/overview")), &o))
 	require.Len(t, o.Groups, 2)
 	require.Equal(t, int64(4), o.Groups[0].Lag)
 	require.InDelta(t, 3600, *o.Groups[0].LagSeconds, patience.Seconds())
-	i := slices.IndexFunc(o.Topics, func(t admin.TopicLoad) bool { return t.Topic == "orders" })
+	i := slices.IndexFunc(o.Topics, func(t adminapi.TopicLoad) bool { return t.Topic == "orders" })
 	require.Equal(t, int64(10), o.Topics[i].RecordsIn)
 	require.Positive(t, o.Topics[i].Bytes)
 	require.Contains(t, strings.ReplaceAll(fromAdmin(t, b, "/"), "\n", ""), "Consumer groups")

@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/internal/tier"
+	"chronik/protocol/adminapi"
 )
 
 // load produces to the topic t, one record after another for each of some
@@ -433,8 +433,8 @@ func TestRebalanceMovesBytes(t *testing.T) {
 		}
 	}
 	eventually(t, func() bool { // a shard that changes its leader is waited for
-		var plan admin.Progress
-		code, failure := adminRequest(ctx, t, c.b[0], "POST", "/api/v1/cluster/rebalance", admin.Change{DryRun: true}, &plan)
+		var plan adminapi.Progress
+		code, failure := adminRequest(ctx, t, c.b[0], "POST", "/api/v1/cluster/rebalance", adminapi.Change{DryRun: true}, &plan)
 		require.Equal(t, 200, code, failure)
 		return strings.Contains(fmt.Sprint(plan.Steps), "of t moves from shard")
 	})
@@ -443,10 +443,10 @@ func TestRebalanceMovesBytes(t *testing.T) {
 	// look as if nothing were left to do.
 	for _, s := range status(ctx, t, c.b[0]).Shards {
 		if s.Kind == "data" && s.Preferred == 1 {
-			pursue(ctx, t, c.b[0], admin.Change{Action: admin.ActionTransfer, Shard: s.ID, Node: "2"})
+			pursue(ctx, t, c.b[0], adminapi.Change{Action: adminapi.ActionTransfer, Shard: s.ID, Node: "2"})
 		}
 	}
-	pursue(ctx, t, c.b[1], admin.Change{Action: admin.ActionRebalance})
+	pursue(ctx, t, c.b[1], adminapi.Change{Action: adminapi.ActionRebalance})
 	eventually(t, func() bool { // any node is asked, and it may lag
 		return preferredAt(ctx, t, cl, "t", heavy[0]) != preferredAt(ctx, t, cl, "t", heavy[1])
 	}, "the two partitions with records have leaders of their own")
@@ -475,7 +475,7 @@ func TestRebalanceFillsNewNode(t *testing.T) {
 		st := status(ctx, t, c.b[0])
 		return len(st.Nodes) == 4 && st.Nodes[3].Leads > 0
 	}, "the node has shards to lead")
-	pursue(ctx, t, c.b[1], admin.Change{Action: admin.ActionRebalance})
+	pursue(ctx, t, c.b[1], adminapi.Change{Action: adminapi.ActionRebalance})
 	held := make(map[int32]int)
 	for _, p := range topicAt(ctx, t, cl, "t").Partitions {
 		for _, r := range p.Replicas {

@@ -4,37 +4,37 @@ import (
 	"context"
 	"slices"
 
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/authz"
 	"chronik/cluster/metafsm"
+	"chronik/protocol/adminapi"
 )
 
 // policyPort gives the admin API the access policy.
 type policyPort struct{ b *Broker }
 
 // Policy implements admin.Policies.
-func (port policyPort) Policy() (*admin.AccessPolicy, error) {
+func (port policyPort) Policy() (*adminapi.AccessPolicy, error) {
 	image, err := port.b.node.Served()
 	if err != nil {
 		return nil, err
 	}
 	p := port.b.policyOf(image)
 	o, _ := image.AccessOverrides()
-	out := &admin.AccessPolicy{
+	out := &adminapi.AccessPolicy{
 		Enforced: p.Enforced, SuperUsers: append([]string{}, p.SuperUsers...), AllowIfNoACL: p.AllowIfNoACL, PlaintextExempt: p.PlaintextExempt,
-		Changeable: image.HasAccessPolicy(), Flags: []admin.PolicyFlags{},
-		Overrides: admin.PolicyOverrides{Enforce: boolOf(o.Enforce), AllowIfNoACL: boolOf(o.AllowIfNoACL), AddSuperUsers: o.Added, RemoveSuperUsers: o.Removed},
+		Changeable: image.HasAccessPolicy(), Flags: []adminapi.PolicyFlags{},
+		Overrides: adminapi.PolicyOverrides{Enforce: boolOf(o.Enforce), AllowIfNoACL: boolOf(o.AllowIfNoACL), AddSuperUsers: o.Added, RemoveSuperUsers: o.Removed},
 	}
 	for _, n := range image.Brokers() {
 		if f := n.AccessFlags(); f.IsSet() {
-			out.Flags = append(out.Flags, admin.PolicyFlags{Node: n.ID, SuperUsers: append([]string{}, f.SuperUsers...), AllowIfNoACL: f.AllowIfNoACL})
+			out.Flags = append(out.Flags, adminapi.PolicyFlags{Node: n.ID, SuperUsers: append([]string{}, f.SuperUsers...), AllowIfNoACL: f.AllowIfNoACL})
 		}
 	}
 	return out, nil
 }
 
 // ChangePolicy implements admin.Policies.
-func (port policyPort) ChangePolicy(ctx context.Context, c *admin.PolicyChange) (*admin.AccessPolicy, error) {
+func (port policyPort) ChangePolicy(ctx context.Context, c *adminapi.PolicyChange) (*adminapi.AccessPolicy, error) {
 	b := port.b
 	if _, err := b.node.Served(); err != nil {
 		return nil, err
@@ -65,24 +65,24 @@ func (b *Broker) overridePolicy(ctx context.Context, plan func(*metafsm.Image) (
 		switch {
 		case res.Stale:
 		case res.Code != 0:
-			return admin.Refuse("%s", res.Message)
+			return adminapi.Refuse("%s", res.Message)
 		default:
 			return err
 		}
 	}
 }
 
-// planPolicy returns the overrides after a change, or an [admin.Refusal].
-func (b *Broker) planPolicy(image *metafsm.Image, c *admin.PolicyChange) (o metafsm.AccessOverrides, err error) {
+// planPolicy returns the overrides after a change, or an [adminapi.Refusal].
+func (b *Broker) planPolicy(image *metafsm.Image, c *adminapi.PolicyChange) (o metafsm.AccessOverrides, err error) {
 	if !image.HasAccessPolicy() {
-		return o, admin.Refuse("changing the access policy needs feature level %d: run 'chronik cluster features upgrade', or restart the nodes with other flags", policyLevel)
+		return o, adminapi.Refuse("changing the access policy needs feature level %d: run 'chronik cluster features upgrade', or restart the nodes with other flags", policyLevel)
 	}
 	change := metafsm.AccessOverrides{Enforce: switchOf(c.Enforce), AllowIfNoACL: switchOf(c.AllowIfNoACL)}
 	if change.Added, err = authz.SuperUsers(c.AddSuperUsers); err != nil {
-		return o, admin.Refuse("%v", err)
+		return o, adminapi.Refuse("%v", err)
 	}
 	if change.Removed, err = authz.SuperUsers(c.RemoveSuperUsers); err != nil {
-		return o, admin.Refuse("%v", err)
+		return o, adminapi.Refuse("%v", err)
 	}
 	earlier, _ := image.AccessOverrides()
 	if !c.Reset {
@@ -93,14 +93,14 @@ func (b *Broker) planPolicy(image *metafsm.Image, c *admin.PolicyChange) (o meta
 	for _, user := range change.Removed {
 		switch {
 		case slices.Contains(change.Added, user):
-			return o, admin.Refuse("super user %q cannot be both added and removed", user)
+			return o, adminapi.Refuse("super user %q cannot be both added and removed", user)
 		case !slices.Contains(before.SuperUsers, user) && !slices.Contains(earlier.Removed, user):
-			return o, admin.Refuse("%q is not a super user: 'chronik acl policy' lists them", user)
+			return o, adminapi.Refuse("%q is not a super user: 'chronik acl policy' lists them", user)
 		}
 	}
 	o = o.With(change)
 	if after := image.AccessPolicy(own, o); !c.Force && after.Enforced && !b.cfg.hasUsableSuperUser(image, &after) {
-		return o, admin.Refuse("the change leaves no super user that can authenticate at this node: create one with 'chronik user create' and add it with --add-super-user, or use --force")
+		return o, adminapi.Refuse("the change leaves no super user that can authenticate at this node: create one with 'chronik user create' and add it with --add-super-user, or use --force")
 	}
 	return o, nil
 }

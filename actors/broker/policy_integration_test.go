@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/metafsm"
+	"chronik/protocol/adminapi"
 	"chronik/protocol/scram"
 	"chronik/wal/vfs"
 )
@@ -59,9 +59,9 @@ func (l *locked) restart(change func(*broker.Config)) {
 	})
 }
 
-func (l *locked) setPolicy(user string, c admin.PolicyOverrides) int {
+func (l *locked) setPolicy(user string, c adminapi.PolicyOverrides) int {
 	l.Helper()
-	return adminAs(l.T, l.b, user, "/api/v1/policy", admin.PolicyChange{PolicyOverrides: c})
+	return adminAs(l.T, l.b, user, "/api/v1/policy", adminapi.PolicyChange{PolicyOverrides: c})
 }
 
 func requireDenied(t *testing.T, a *kadm.Client) {
@@ -77,17 +77,17 @@ func TestPolicyChanges(t *testing.T) {
 	l.makeAlice(l.as("admin"))
 	anonymous := l.as("")
 	require.NoError(t, makeTopic(ctx, anonymous, "migrating"))
-	require.Equal(t, http.StatusOK, l.setPolicy("admin", admin.PolicyOverrides{Enforce: new(true), AllowIfNoACL: new(true)}))
+	require.Equal(t, http.StatusOK, l.setPolicy("admin", adminapi.PolicyOverrides{Enforce: new(true), AllowIfNoACL: new(true)}))
 	producer := client(t, l.b)
 	produce := func() error { return producer.ProduceSync(ctx, &kgo.Record{Topic: "migrating"}).FirstErr() }
 	require.NoError(t, produce())
-	require.Equal(t, http.StatusOK, l.setPolicy("admin", admin.PolicyOverrides{AllowIfNoACL: new(false)}))
+	require.Equal(t, http.StatusOK, l.setPolicy("admin", adminapi.PolicyOverrides{AllowIfNoACL: new(false)}))
 	require.ErrorIs(t, produce(), kerr.TopicAuthorizationFailed)
 	requireDenied(t, anonymous)
-	require.Equal(t, http.StatusUnauthorized, l.setPolicy("", admin.PolicyOverrides{Enforce: new(false)}))
-	require.Equal(t, http.StatusForbidden, l.setPolicy("alice", admin.PolicyOverrides{Enforce: new(false)}))
+	require.Equal(t, http.StatusUnauthorized, l.setPolicy("", adminapi.PolicyOverrides{Enforce: new(false)}))
+	require.Equal(t, http.StatusForbidden, l.setPolicy("alice", adminapi.PolicyOverrides{Enforce: new(false)}))
 
-	replace := admin.PolicyOverrides{AddSuperUsers: []string{"User:missing"}, RemoveSuperUsers: []string{"User:admin"}}
+	replace := adminapi.PolicyOverrides{AddSuperUsers: []string{"User:missing"}, RemoveSuperUsers: []string{"User:admin"}}
 	require.Equal(t, http.StatusConflict, l.setPolicy("admin", replace), "no super user could authenticate")
 	replace.AddSuperUsers = []string{"User:alice"}
 	require.Equal(t, http.StatusOK, l.setPolicy("admin", replace))
@@ -95,7 +95,7 @@ func TestPolicyChanges(t *testing.T) {
 		cfg.SuperUsers, cfg.AllowEveryoneIfNoACLFound, cfg.FirstUserSeed = []string{"User:admin"}, true, "rotated"
 	})
 	requireDenied(t, l.as("admin"))
-	require.Equal(t, http.StatusOK, l.setPolicy("alice", admin.PolicyOverrides{Enforce: new(false)}))
+	require.Equal(t, http.StatusOK, l.setPolicy("alice", adminapi.PolicyOverrides{Enforce: new(false)}))
 	require.NoError(t, makeTopic(ctx, l.as(""), "open"))
 	closeBroker(t, l.b)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 // slowSnapshotTrio returns three nodes with fixed names whose snapshots take seconds, and a topic
@@ -45,13 +45,13 @@ func produceMegabyte(ctx context.Context, t *testing.T, b *broker.Broker) {
 
 // requireFullMember checks, without waiting, that a node votes in all shards, that each has three
 // voters, and that the node's replicas hold what was committed before.
-func requireFullMember(ctx context.Context, t *testing.T, b *broker.Broker, before *admin.Cluster) {
+func requireFullMember(ctx context.Context, t *testing.T, b *broker.Broker, before *adminapi.Cluster) {
 	t.Helper()
 	now := status(ctx, t, b)
 	require.Len(t, now.Nodes, 3)
 	for _, s := range now.Shards {
 		require.Len(t, s.Replicas, 3, "shard %d", s.ID)
-		at := slices.IndexFunc(s.Replicas, func(r admin.Replica) bool { return r.Node == b.NodeID() })
+		at := slices.IndexFunc(s.Replicas, func(r adminapi.Replica) bool { return r.Node == b.NodeID() })
 		require.GreaterOrEqual(t, at, 0, "shard %d", s.ID)
 		own := s.Replicas[at]
 		require.Equal(t, "voter", own.Role, "shard %d", s.ID)
@@ -79,7 +79,7 @@ func TestReadyWaitsForTheCatchUp(t *testing.T) {
 			c.stop(2)
 			produceMegabyte(ctx, t, c.b[0])
 			eventually(t, func() bool { // the controller notices the absence, and checkpoints truncate the log
-				return slices.ContainsFunc(status(ctx, t, c.b[0]).Nodes, func(n admin.Node) bool { return n.Fenced })
+				return slices.ContainsFunc(status(ctx, t, c.b[0]).Nodes, func(n adminapi.Node) bool { return n.Fenced })
 			})
 			before := status(ctx, t, c.b[0])
 			if newDisk {

@@ -17,7 +17,7 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/chaos"
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 // Goal: a node that is behind refuses nothing for topics as they were. Method: what
@@ -31,7 +31,7 @@ func TestNoRefusalIsOld(t *testing.T) {
 	defer cancel()
 	status, body := askAdmin(t, c.b[0], http.MethodGet, "/api/v1/cluster", nil)
 	require.Equal(t, http.StatusOK, status, body)
-	var cluster admin.Cluster
+	var cluster adminapi.Cluster
 	require.NoError(t, json.Unmarshal([]byte(body), &cluster))
 	first, late := c.b[0], c.b[1]
 	for _, b := range c.b {

@@ -23,9 +23,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/shardfsm"
 	"chronik/internal/tier"
+	"chronik/protocol/adminapi"
 	"chronik/wal/checkpoint"
 	"chronik/wal/vfs"
 )
@@ -285,14 +285,14 @@ func TestR5DivergedReplicaGoesOffline(t *testing.T) {
 	}
 	// It leads again: too little has been applied since its start to compare.
 	image := status(ctx, t, c.b[leader])
-	shard := image.Shards[slices.IndexFunc(image.Shards, func(s admin.Shard) bool { return s.Kind == "data" && s.Partitions > 0 })].ID
-	pursue(ctx, t, c.b[leader], admin.Change{Action: admin.ActionTransfer, Shard: shard, Node: fmt.Sprint(c.b[leader].NodeID())})
+	shard := image.Shards[slices.IndexFunc(image.Shards, func(s adminapi.Shard) bool { return s.Kind == "data" && s.Partitions > 0 })].ID
+	pursue(ctx, t, c.b[leader], adminapi.Change{Action: adminapi.ActionTransfer, Shard: shard, Node: fmt.Sprint(c.b[leader].NodeID())})
 	require.Equal(t, leader, leaderOf(ctx, t, c))
 	offline()
 	c.stop(leader)
 	c.start(leader)
 	offline()
-	require.Contains(t, refused(ctx, t, c.b[leader], admin.Change{Action: admin.ActionTransfer, Shard: shard, Node: fmt.Sprint(c.b[leader].NodeID())}),
+	require.Contains(t, refused(ctx, t, c.b[leader], adminapi.Change{Action: adminapi.ActionTransfer, Shard: shard, Node: fmt.Sprint(c.b[leader].NodeID())}),
 		"must not lead")
 }
 
@@ -306,9 +306,9 @@ func leaderOf(ctx context.Context, t *testing.T, c *trio) int {
 	return i
 }
 
-func compareAt(t *testing.T, b *broker.Broker, query string) admin.Comparison {
+func compareAt(t *testing.T, b *broker.Broker, query string) adminapi.Comparison {
 	t.Helper()
-	var c admin.Comparison
+	var c adminapi.Comparison
 	require.NoError(t, json.Unmarshal([]byte(get(t, b, "/api/v1/compare?"+query)), &c))
 	return c
 }
@@ -354,5 +354,5 @@ func TestReplicasAreCompared(t *testing.T) {
 	require.Equal(t, http.StatusConflict, resp.StatusCode)
 	c.stop(1)
 	got = compareAt(t, c.b[0], "topic=t&partition=0")
-	require.NotEmpty(t, got.Replicas[slices.IndexFunc(got.Replicas, func(r admin.ComparedReplica) bool { return r.End == nil })].Error)
+	require.NotEmpty(t, got.Replicas[slices.IndexFunc(got.Replicas, func(r adminapi.ComparedReplica) bool { return r.End == nil })].Error)
 }

@@ -16,8 +16,8 @@ import (
 	"chronik/actors/node/core"
 	"chronik/actors/peers/rotation"
 	"chronik/actors/serve/audit"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/metafsm"
+	"chronik/protocol/adminapi"
 )
 
 const (
@@ -239,15 +239,15 @@ func (b *Broker) bundleForInvited() (metafsm.Secret, error) {
 	}
 	s := b.cfg.Rotation.Secrets() // before the state, so that a successor is never returned early
 	if b.cfg.Rotation.State().Phase != rotation.None || len(s.FormerSeeds) > 0 && r.HasOldPassword(s) {
-		return "", &admin.Refusal{Reason: "the cluster's bundle is being rotated: invite nodes when 'chronik secure rotate' has finished"}
+		return "", &adminapi.Refusal{Reason: "the cluster's bundle is being rotated: invite nodes when 'chronik secure rotate' has finished"}
 	}
 	return s.Bundle, nil
 }
 
 // rotationStatus is admin.Options.Rotation.
-func (b *Broker) rotationStatus(ctx context.Context) (*admin.Rotation, error) {
+func (b *Broker) rotationStatus(ctx context.Context) (*adminapi.Rotation, error) {
 	if b.cfg.Rotation == nil {
-		return nil, &admin.Refusal{Reason: "this node was not secured by --secure or --secure-bundle, so it has no bundle to rotate"}
+		return nil, &adminapi.Refusal{Reason: "this node was not secured by --secure or --secure-bundle, so it has no bundle to rotate"}
 	}
 	r := b.net.rotator.Load()
 	if r == nil {
@@ -257,14 +257,14 @@ func (b *Broker) rotationStatus(ctx context.Context) (*admin.Rotation, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &admin.Rotation{FirstUser: hasBundleUser(b.node.Image.Load(), b.cfg.Rotation.Secrets())}
+	out := &adminapi.Rotation{FirstUser: hasBundleUser(b.node.Image.Load(), b.cfg.Rotation.Secrets())}
 	for _, m := range members {
-		n := admin.RotationNode{
+		n := adminapi.RotationNode{
 			ID: m.ID, Label: cmp.Or(m.Label, strconv.Itoa(int(m.ID))), Bundle: m.Status.Bundle, Next: m.Status.Next,
 			Phase: m.Status.Phase.String(), Problem: m.Status.Problem, NotRotated: m.Status.NotRotated,
 		}
 		if m.Err != nil {
-			n.Phase, n.Problem = admin.PhaseUnknown, m.Err.Error()
+			n.Phase, n.Problem = adminapi.PhaseUnknown, m.Err.Error()
 		}
 		out.Nodes = append(out.Nodes, n)
 	}

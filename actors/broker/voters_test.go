@@ -17,12 +17,12 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/chaos"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/internal/tier"
+	"chronik/protocol/adminapi"
 )
 
 // metaRoles returns the roles of the metadata's replicas by node.
-func metaRoles(c *admin.Cluster) map[int32]string {
+func metaRoles(c *adminapi.Cluster) map[int32]string {
 	out := make(map[int32]string)
 	for _, s := range c.Shards {
 		if s.Kind == "meta" {
@@ -84,7 +84,7 @@ func TestAwayVoterOfTheMetadataIsReplaced(t *testing.T) {
 				return false
 			default:
 			}
-			var st admin.Cluster
+			var st adminapi.Cluster
 			code, _ := adminRequest(ctx, t, b, http.MethodGet, "/api/v1/cluster", nil, &st)
 			roles := metaRoles(&st)
 			if code != http.StatusOK || st.Controller < 0 || len(roles) != 4 || slices.Contains(slices.Collect(maps.Values(roles)), "leaving") {

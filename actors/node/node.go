@@ -11,8 +11,8 @@ import (
 	"chronik/actors/node/lifecycle"
 	"chronik/actors/node/status"
 	"chronik/actors/peers/discovery"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/gossip"
+	"chronik/protocol/adminapi"
 )
 
 // Settings are how a node does its work.
@@ -89,12 +89,12 @@ func (n *Node) Serve() {
 }
 
 // Change takes the next steps of what an operator asks for.
-func (n *Node) Change(ctx context.Context, c admin.Change) (*admin.Progress, error) {
+func (n *Node) Change(ctx context.Context, c adminapi.Change) (*adminapi.Progress, error) {
 	return changes.Step(ctx, n.Node, c)
 }
 
 // CanStop reports whether every shard keeps its quorum if a node is stopped now.
-func (n *Node) CanStop(ctx context.Context, q admin.StopQuery) (*admin.StopCheck, error) {
+func (n *Node) CanStop(ctx context.Context, q adminapi.StopQuery) (*adminapi.StopCheck, error) {
 	return changes.CanStop(ctx, n.Node, q)
 }
 

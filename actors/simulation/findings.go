@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"chronik/actors/health/doctor"
-	health "chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/placement"
+	"chronik/protocol/adminapi"
 	"chronik/wal/vfs"
 )
 
@@ -15,8 +15,8 @@ import (
 const findingWithin = 20 * time.Second
 
 // findings returns what 'chronik doctor check' would say, causes first.
-func (w *world) findings() []health.Finding {
-	var told []*health.Diagnosis
+func (w *world) findings() []adminapi.Finding {
+	var told []*adminapi.Diagnosis
 	for _, n := range w.members() {
 		if n.up {
 			if d, err := n.Examiner.Diagnosis(); err == nil {
@@ -87,7 +87,7 @@ func (w *world) sieges(n, other *node) [siegeKinds]siege {
 	spared := func() bool { return len(n.Leaders.Own()) == 0 && w.led() }
 	return [...]siege{
 		{
-			what: "a dead node", kind: health.KindCutLink, subject: fmt.Sprint("node ", n.ID()), follows: []string{health.KindUnderReplicated},
+			what: "a dead node", kind: adminapi.KindCutLink, subject: fmt.Sprint("node ", n.ID()), follows: []string{adminapi.KindUnderReplicated},
 			copes: func() bool { return w.led() && w.grownWithout(id, shards) },
 			set: func(on bool) {
 				if on {
@@ -99,14 +99,14 @@ func (w *world) sieges(n, other *node) [siegeKinds]siege {
 			},
 		},
 		{
-			what: "a cut link", kind: health.KindCutLink, subject: fmt.Sprintf("link %d-%d", min(n.ID(), other.ID()), max(n.ID(), other.ID())),
-			follows: []string{health.KindUnderReplicated}, copes: w.led,
+			what: "a cut link", kind: adminapi.KindCutLink, subject: fmt.Sprintf("link %d-%d", min(n.ID(), other.ID()), max(n.ID(), other.ID())),
+			follows: []string{adminapi.KindUnderReplicated}, copes: w.led,
 			set: func(on bool) { w.cuts[[2]int{n.index, other.index}], w.cuts[[2]int{other.index, n.index}] = on, on },
 		},
-		{what: "a slow disk", kind: health.KindSlowDisk, set: n.setSlow, copes: spared},
-		{what: "a full disk", kind: health.KindFullDisk, set: n.setFull, copes: spared},
+		{what: "a slow disk", kind: adminapi.KindSlowDisk, set: n.setSlow, copes: spared},
+		{what: "a full disk", kind: adminapi.KindFullDisk, set: n.setFull, copes: spared},
 		{
-			what: "full disks everywhere", kind: health.KindFullDisk, subject: "data directory", copes: w.led,
+			what: "full disks everywhere", kind: adminapi.KindFullDisk, subject: "data directory", copes: w.led,
 			set: func(on bool) {
 				for _, m := range w.nodes {
 					m.setFull(on)
@@ -114,7 +114,7 @@ func (w *world) sieges(n, other *node) [siegeKinds]siege {
 			},
 		},
 		{
-			what: "a wrong clock", kind: health.KindWrongClock, copes: w.led,
+			what: "a wrong clock", kind: adminapi.KindWrongClock, copes: w.led,
 			set: func(on bool) {
 				if n.clock.Off = 0; on {
 					n.clock.Off = 25 * time.Hour

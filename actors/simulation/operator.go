@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"chronik/actors/node/changes"
-	health "chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/metafsm"
+	"chronik/protocol/adminapi"
 )
 
 // operator is who adds, drains and removes nodes and evens out what they carry, by what
@@ -41,7 +41,7 @@ func (o *operator) begin(w *world) {
 			o.mend(w.victim())
 		}
 		if w.weather.operate {
-			o.carryOut(health.Change{Action: health.ActionRebalance}, nil)
+			o.carryOut(adminapi.Change{Action: adminapi.ActionRebalance}, nil)
 		}
 		o.busy = false
 	})
@@ -92,7 +92,7 @@ func (o *operator) act() {
 		o.remove(n)
 	case dice == 3:
 		w.happens("rebalance", nil, "")
-		_, _ = o.ask(health.Change{Action: health.ActionRebalance}, nil) // one step of it
+		_, _ = o.ask(adminapi.Change{Action: adminapi.ActionRebalance}, nil) // one step of it
 	case dice > 3:
 		o.move()
 	}
@@ -132,10 +132,10 @@ func (o *operator) at(but *node, do func(ctx context.Context, n *node)) {
 }
 
 // ask has a node take the next steps of a change, and tells if it is done or was refused.
-func (o *operator) ask(c health.Change, but *node) (done bool, refusal error) {
+func (o *operator) ask(c adminapi.Change, but *node) (done bool, refusal error) {
 	o.at(but, func(ctx context.Context, n *node) {
 		p, err := n.Change(ctx, c)
-		if _, refused := errors.AsType[*health.Refusal](err); refused {
+		if _, refused := errors.AsType[*adminapi.Refusal](err); refused {
 			refusal = err
 		}
 		done, o.w.waiting = err == nil && p.Done, fmt.Sprintf("%s: %v %v", c.Action, p, err)
@@ -144,7 +144,7 @@ func (o *operator) ask(c health.Change, but *node) (done bool, refusal error) {
 }
 
 // carryOut asks until a change is done; false if it is refused.
-func (o *operator) carryOut(c health.Change, but *node) bool {
+func (o *operator) carryOut(c adminapi.Change, but *node) bool {
 	for {
 		if done, refusal := o.ask(c, but); done || refusal != nil {
 			return done
@@ -168,13 +168,13 @@ func (o *operator) drain(n *node) {
 		return
 	}
 	o.w.meets("drain", n)
-	if o.carryOut(health.Change{Action: health.ActionDrain, Node: id}, nil) {
+	if o.carryOut(adminapi.Change{Action: adminapi.ActionDrain, Node: id}, nil) {
 		o.w.happens("node drained", n, "")
 		if o.w.weather.crash && n.up && o.w.rng.IntN(2) == 0 {
 			o.w.powerCut(n) // before it has saved that
 		}
 	}
-	for !o.carryOut(health.Change{Action: health.ActionUndrain, Node: id}, nil) {
+	for !o.carryOut(adminapi.Change{Action: adminapi.ActionUndrain, Node: id}, nil) {
 		o.w.sleep(200 * time.Millisecond)
 	}
 }
@@ -192,7 +192,7 @@ func (o *operator) remove(n *node) {
 		n.crash()
 		n.member = false
 	}
-	for !o.carryOut(health.Change{Action: health.ActionRemove, Node: id, Force: force}, n) {
+	for !o.carryOut(adminapi.Change{Action: adminapi.ActionRemove, Node: id, Force: force}, n) {
 		o.w.sleep(200 * time.Millisecond) // it has yet to count as away
 	}
 	o.w.happens("node removed", n, "")

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 	"chronik/protocol/text"
 )
 
@@ -26,7 +26,7 @@ from the overrides of 'chronik acl policy set'. The command uses the admin API.
 ` + policyJSONHelp,
 		Example: "  chronik acl policy\n  chronik acl policy set --add-super-user User:ops",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var p admin.AccessPolicy
+			var p adminapi.AccessPolicy
 			if err := f.get(cmd.Context(), policyRoute, &p); err != nil {
 				return err
 			}
@@ -40,7 +40,7 @@ from the overrides of 'chronik acl policy set'. The command uses the admin API.
 
 func newACLPolicySet() *cobra.Command {
 	var f adminFlags
-	var change admin.PolicyChange
+	var change adminapi.PolicyChange
 	var enforce, allow bool
 	cmd := &cobra.Command{
 		Use: "set", Short: "Change the access policy on all nodes", Args: args(cobra.NoArgs),
@@ -68,7 +68,7 @@ ALTER on the cluster and feature level 4.
 					list[i] = principalOf(list[i])
 				}
 			}
-			var p admin.AccessPolicy
+			var p adminapi.AccessPolicy
 			if err := f.post(cmd.Context(), policyRoute, change, &p); err != nil {
 				return err
 			}
@@ -86,7 +86,7 @@ ALTER on the cluster and feature level 4.
 	return cmd
 }
 
-func printPolicy(cmd *cobra.Command, p *admin.AccessPolicy, asJSON bool) error {
+func printPolicy(cmd *cobra.Command, p *adminapi.AccessPolicy, asJSON bool) error {
 	if asJSON {
 		return printJSON(cmd.OutOrStdout(), p)
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 // Goal: 'acl explain' agrees with the broker during and after a migration, 'acl policy' ends it,
@@ -39,7 +39,7 @@ func TestACLPolicyCommands(t *testing.T) {
 	require.Contains(t, n.chronik(t, "", policy()...).ok(t).out, "except on PLAINTEXT listeners")
 
 	n.chronik(t, "", policy("set", "--remove-super-user", "admin")...).fails(t, exitFailure, "--force")
-	p := into[admin.AccessPolicy](t, n.chronik(t, "", policy("set", "--enforce", "--json")...))
+	p := into[adminapi.AccessPolicy](t, n.chronik(t, "", policy("set", "--enforce", "--json")...))
 	require.True(t, p.Enforced && !p.PlaintextExempt)
 	require.Contains(t, acl("explain", "ANONYMOUS", "create", "topic:t"), "denied")
 	n.chronik(t, "", create...).fails(t, exitFailure, "AUTHORIZATION_FAILED")

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/internal/tier"
+	"chronik/protocol/adminapi"
 )
 
 // cluster is some running nodes with a directory each.
@@ -137,7 +137,7 @@ func TestNodesAreFilled(t *testing.T) {
 	var started sync.WaitGroup
 	started.Go(func() { c.start(2) })
 	eventually(t, "it is said how far the copies for node 2 are", func() bool {
-		var status admin.Cluster // asked without a process: there is little time
+		var status adminapi.Cluster // asked without a process: there is little time
 		require.NoError(t, json.Unmarshal(c.nodes[1].page(t, "/api/v1/cluster"), &status))
 		for _, s := range status.Shards {
 			for _, r := range s.Replicas {

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"chronik/actors/chaos"
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 	"chronik/protocol/text"
 )
 
@@ -172,7 +172,7 @@ behind: what was held up goes on, and all credits are home.
 		Example: `  chronik chaos clear
   chronik chaos clear 3`,
 		RunE: func(cmd *cobra.Command, ids []string) error {
-			total := admin.Cleared{}
+			total := adminapi.Cleared{}
 			if len(ids) == 0 {
 				if err := f.delete(cmd.Context(), "/api/v1/chaos/faults", &total); err != nil {
 					return err
@@ -182,7 +182,7 @@ behind: what was held up goes on, and all credits are home.
 				if _, err := strconv.ParseUint(id, 10, 64); err != nil {
 					return withHint(cmd, fmt.Errorf("fault %q is not a number", id))
 				}
-				var one admin.Cleared
+				var one adminapi.Cleared
 				if err := f.delete(cmd.Context(), "/api/v1/chaos/faults/"+id, &one); err != nil {
 					return fmt.Errorf("fault %s: %w", id, err)
 				}

@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/chaos"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/chaos/scenario"
 	"chronik/chaos/scenarios"
+	"chronik/protocol/adminapi"
 )
 
 // Goal: the commands ask for what their flags say and show what they are told.
@@ -51,10 +51,10 @@ func TestChaosCommands(t *testing.T) {
 	require.Equal(t, "no faults\n", chronik(t, "", "chaos", "list").ok(t).out)
 	require.Equal(t, "[]\n", chronik(t, "", "chaos", "list", "--json").ok(t).out)
 
-	requests = fakeAdmin(t, admin.Cleared{Cleared: 4})
+	requests = fakeAdmin(t, adminapi.Cleared{Cleared: 4})
 	require.Equal(t, "4 faults cleared\n", chronik(t, "", "chaos", "clear").ok(t).out)
 	require.Equal(t, "DELETE /api/v1/chaos/faults", (*requests)[0])
-	requests = fakeAdmin(t, admin.Cleared{Cleared: 1})
+	requests = fakeAdmin(t, adminapi.Cleared{Cleared: 1})
 	require.Equal(t, "2 faults cleared\n", chronik(t, "", "chaos", "clear", "3", "4").ok(t).out)
 	require.Equal(t, []string{"DELETE /api/v1/chaos/faults/3", "DELETE /api/v1/chaos/faults/4"}, *requests)
 	fakeAdmin(t, 403)

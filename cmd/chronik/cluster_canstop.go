@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 	"chronik/protocol/text"
 )
 
@@ -72,9 +72,9 @@ node continue alone.
 
 // awaitCanStop repeats the check until it succeeds, fails permanently, or wait has passed. It
 // returns the last result.
-func awaitCanStop(ctx context.Context, f *adminFlags, query url.Values, wait time.Duration) (*admin.StopCheck, error) {
+func awaitCanStop(ctx context.Context, f *adminFlags, query url.Values, wait time.Duration) (*adminapi.StopCheck, error) {
 	for begin := time.Now(); ; time.Sleep(changePause) {
-		check := &admin.StopCheck{}
+		check := &adminapi.StopCheck{}
 		err := f.get(ctx, "/api/v1/cluster/can-stop?"+query.Encode(), check)
 		_, unavailable := errors.AsType[notYet](err)
 		_, down := errors.AsType[unreachableError](err)

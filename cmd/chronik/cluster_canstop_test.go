@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 // Goal: scripts can rely on the exit code: only a positive result gives 0, and --wait outlasts
@@ -39,7 +39,7 @@ func TestCanStopExitCode(t *testing.T) {
 	}
 	const self, named = "allow_single_replica=false", "allow_single_replica=true&node=b"
 	r := chronik(t, "", "cluster", "can-stop", "b", "--allow-single-replica", "--json", mock(named, response{200, yes}))
-	require.True(t, into[admin.StopCheck](t, r).CanStop)
+	require.True(t, into[adminapi.StopCheck](t, r).CanStop)
 	chronik(t, "", "cluster", "can-stop", mock(self, response{200, no}, response{200, yes})).fails(t, exitFailure, "shards 4 would have no quorum")
 	chronik(t, "", "cluster", "can-stop", "--wait=1m", mock(self, response{503, `{"error":"starting"}`}, response{200, no}, response{200, yes})).ok(t)
 	chronik(t, "", "cluster", "can-stop", "--wait=1h", mock(self, response{409, `{"error":"there is no node"}`})).fails(t, exitFailure, "there is no node")

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"chronik/actors/runtime"
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 	"chronik/protocol/text"
 )
 
@@ -48,7 +48,7 @@ preferred leader: it can go elsewhere at the next failure.
 			if err != nil {
 				return usagef("shard %q is not a number", a[0])
 			}
-			return f.change(cmd, admin.Change{Action: admin.ActionTransfer, Shard: shard, Node: a[1]})
+			return f.change(cmd, adminapi.Change{Action: adminapi.ActionTransfer, Shard: shard, Node: a[1]})
 		},
 	}
 	f.add(cmd, "print the outcome as JSON")
@@ -70,7 +70,7 @@ over goes away meanwhile, the drain names it and waits until it is back or remov
 		Example: `  chronik cluster drain 4`,
 		Args:    oneArg("node"),
 		RunE: func(cmd *cobra.Command, a []string) error {
-			return f.change(cmd, admin.Change{Action: admin.ActionDrain, Node: a[0]})
+			return f.change(cmd, adminapi.Change{Action: adminapi.ActionDrain, Node: a[0]})
 		},
 	}
 	f.add(cmd, "print the outcome as JSON")
@@ -88,7 +88,7 @@ to it by this.
 		Example: `  chronik cluster undrain 4`,
 		Args:    oneArg("node"),
 		RunE: func(cmd *cobra.Command, a []string) error {
-			return f.change(cmd, admin.Change{Action: admin.ActionUndrain, Node: a[0]})
+			return f.change(cmd, adminapi.Change{Action: adminapi.ActionUndrain, Node: a[0]})
 		},
 	}
 	f.add(cmd, "print the outcome as JSON")
@@ -112,7 +112,7 @@ the node is told to stop.
   chronik cluster remove 4 --force --admin host1:9644`,
 		Args: oneArg("node"),
 		RunE: func(cmd *cobra.Command, a []string) error {
-			return f.change(cmd, admin.Change{Action: admin.ActionRemove, Node: a[0], Force: force})
+			return f.change(cmd, adminapi.Change{Action: adminapi.ActionRemove, Node: a[0], Force: force})
 		},
 	}
 	f.add(cmd, "print the outcome as JSON")
@@ -143,7 +143,7 @@ a node that gives up its vote restarts itself, one node at a time.
   chronik cluster rebalance`,
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return f.change(cmd, admin.Change{Action: admin.ActionRebalance, DryRun: dryRun})
+			return f.change(cmd, adminapi.Change{Action: adminapi.ActionRebalance, DryRun: dryRun})
 		},
 	}
 	f.add(cmd, "print the outcome as JSON")
@@ -152,7 +152,7 @@ a node that gives up its vote restarts itself, one node at a time.
 }
 
 // change asks for a change until it is done.
-func (f *adminFlags) change(cmd *cobra.Command, c admin.Change) error {
+func (f *adminFlags) change(cmd *cobra.Command, c adminapi.Change) error {
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	far, begin := newFarness(cmd.ErrOrStderr()), time.Now()
@@ -180,11 +180,11 @@ func (f *adminFlags) change(cmd *cobra.Command, c admin.Change) error {
 
 // pursue repeats a request until the change is done and tells what is new each
 // time, and how far it is.
-func (f *adminFlags) pursue(ctx context.Context, c admin.Change, far *farness, tell func(line string)) (*admin.Progress, error) {
-	total := &admin.Progress{Steps: []string{}, Waiting: []string{}}
+func (f *adminFlags) pursue(ctx context.Context, c adminapi.Change, far *farness, tell func(line string)) (*adminapi.Progress, error) {
+	total := &adminapi.Progress{Steps: []string{}, Waiting: []string{}}
 	told := make(map[string]bool) // what is waited for
 	for failures := 0; ; {
-		p := new(admin.Progress)
+		p := new(adminapi.Progress)
 		err := f.post(ctx, "/api/v1/cluster/"+c.Action, c, p)
 		switch late := (notYet{}); {
 		case ctx.Err() != nil:

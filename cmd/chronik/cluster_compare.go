@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"chronik/actors/runtime"
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 // errDifferent ends a comparison that has found something.
@@ -68,7 +68,7 @@ func (f *adminFlags) wanted(ctx context.Context, a []string) ([]partitionName, e
 			one = int(n)
 		}
 	}
-	var topics []admin.Topic
+	var topics []adminapi.Topic
 	if err := f.get(ctx, "/api/v1/topics", &topics); err != nil {
 		return nil, err
 	}
@@ -142,8 +142,8 @@ func renderTable(out io.Writer, rows int, render func()) {
 }
 
 // compare compares one partition, in as many requests as that takes.
-func (f *adminFlags) compare(ctx context.Context, p partitionName) (*admin.Comparison, error) {
-	var whole *admin.Comparison
+func (f *adminFlags) compare(ctx context.Context, p partitionName) (*adminapi.Comparison, error) {
+	var whole *adminapi.Comparison
 	failures := 0
 	for {
 		q := url.Values{"topic": {p.topic}, "partition": {strconv.Itoa(p.partition)}}
@@ -151,7 +151,7 @@ func (f *adminFlags) compare(ctx context.Context, p partitionName) (*admin.Compa
 			q.Set("from", strconv.FormatInt(whole.To, 10))
 			q.Set("to", strconv.FormatInt(whole.End, 10))
 		}
-		var c admin.Comparison
+		var c adminapi.Comparison
 		err := f.get(ctx, "/api/v1/compare?"+q.Encode(), &c)
 		if _, later := errors.AsType[notYet](err); later && failures < patience {
 			failures++
@@ -177,7 +177,7 @@ func (f *adminFlags) compare(ctx context.Context, p partitionName) (*admin.Compa
 }
 
 // answered returns the nodes that took part.
-func answered(c *admin.Comparison) (nodes []int32) {
+func answered(c *adminapi.Comparison) (nodes []int32) {
 	for _, r := range c.Replicas {
 		if r.Error == "" {
 			nodes = append(nodes, r.Node)
@@ -187,7 +187,7 @@ func answered(c *admin.Comparison) (nodes []int32) {
 }
 
 // results says in words what a comparison found, a line for each difference.
-func results(c *admin.Comparison) (lines []string) {
+func results(c *adminapi.Comparison) (lines []string) {
 	for _, d := range c.Differences {
 		line := fmt.Sprintf("DIFFERENT on %s in %d-%d", joinInts(d.Nodes), d.From, d.To)
 		if len(d.Problems) > 0 {

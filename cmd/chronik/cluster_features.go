@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 	"chronik/protocol/text"
 )
 
@@ -55,7 +55,7 @@ then on.
   chronik cluster features upgrade`,
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return f.change(cmd, admin.Change{Action: admin.ActionUpgrade, DryRun: dryRun})
+			return f.change(cmd, adminapi.Change{Action: adminapi.ActionUpgrade, DryRun: dryRun})
 		},
 	}
 	f.add(cmd, "print the outcome as JSON")
@@ -77,7 +77,7 @@ type nodeLevel struct {
 	MaxLevel uint32 `json:"max_level"`
 }
 
-func levelsOf(c *admin.Cluster) levels {
+func levelsOf(c *adminapi.Cluster) levels {
 	l := levels{Level: c.Level, UpgradeTo: c.UpgradeTo, Nodes: []nodeLevel{}}
 	for i := range c.Nodes {
 		n := &c.Nodes[i]

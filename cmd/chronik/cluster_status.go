@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"chronik/actors/runtime"
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 	"chronik/protocol/text"
 )
 
@@ -59,8 +59,8 @@ are null. With --watch it prints one object per second.`,
 	return cmd
 }
 
-func (f *adminFlags) status(ctx context.Context) (*admin.Cluster, error) {
-	var c admin.Cluster
+func (f *adminFlags) status(ctx context.Context) (*adminapi.Cluster, error) {
+	var c adminapi.Cluster
 	return &c, f.get(ctx, "/api/v1/cluster", &c)
 }
 
@@ -107,7 +107,7 @@ func (f *adminFlags) page(ctx context.Context) (string, error) {
 	return page.String(), nil
 }
 
-func printCluster(out io.Writer, c *admin.Cluster) {
+func printCluster(out io.Writer, c *adminapi.Cluster) {
 	text.Fprintf(out, "cluster %s, %s, %s, %s, %s, controller %s\n\n", c.ClusterID, count(len(c.Nodes), "node"),
 		count(len(c.Shards), "shard"), count(c.Topics, "topic"), count(c.Partitions, "partition"), nodeOrDash(c.Controller))
 	if len(c.Problems) == 0 {
@@ -144,7 +144,7 @@ func printCluster(out io.Writer, c *admin.Cluster) {
 
 // nodeName returns the name that a node was given, or else its logical one: its address is
 // told anyway.
-func nodeName(n *admin.Node) string {
+func nodeName(n *adminapi.Node) string {
 	if n.Label == "" || n.Label == n.KafkaAddr {
 		return n.Name
 	}
@@ -153,7 +153,7 @@ func nodeName(n *admin.Node) string {
 
 // moveText tells how far a move is: what is done of what, how fast, and how long
 // it takes at that rate.
-func moveText(m *admin.Move) (done, rate, left string) {
+func moveText(m *adminapi.Move) (done, rate, left string) {
 	done, rate, left = "-", "-", "-"
 	if m.BytesDone != nil && m.BytesTotal != nil {
 		done = fmt.Sprintf("%s of %s", bytesText(*m.BytesDone), bytesText(*m.BytesTotal))
@@ -170,7 +170,7 @@ func moveText(m *admin.Move) (done, rate, left string) {
 	return done, rate, left
 }
 
-func nodeState(c *admin.Cluster, n *admin.Node) string {
+func nodeState(c *adminapi.Cluster, n *adminapi.Node) string {
 	switch {
 	case n.Fenced:
 		return "away (" + n.Gossip + ")"
@@ -202,7 +202,7 @@ func orZeroDash(n uint64) string {
 
 // replicasText tells of each replica its node, what it lacks if that is known,
 // and what is special about it: 1 (0), 2 (17, not in sync), 3 (?, leaving).
-func replicasText(s *admin.Shard) string {
+func replicasText(s *adminapi.Shard) string {
 	out := make([]string, 0, len(s.Replicas))
 	for _, r := range s.Replicas {
 		state := "?"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 // fakeAdmin serves the admin API with the given answers, one for each request;
@@ -41,8 +41,8 @@ func fakeAdmin(t *testing.T, answers ...any) (requests *[]string) {
 // Goal: a change is asked for until it is done, what happens is told once, and
 // refusals end it. Method: scripted answers.
 func TestClusterChangesArePursued(t *testing.T) {
-	progress := func(done bool, steps, waiting string) admin.Progress {
-		return admin.Progress{Done: done, Steps: strings.Fields(steps), Waiting: strings.Fields(waiting)}
+	progress := func(done bool, steps, waiting string) adminapi.Progress {
+		return adminapi.Progress{Done: done, Steps: strings.Fields(steps), Waiting: strings.Fields(waiting)}
 	}
 	requests := fakeAdmin(t, progress(false, "one", "w1 w2"), 503, progress(false, "", "w2"), progress(true, "two", ""))
 	r := chronik(t, "", "cluster", "remove", "4", "--force").ok(t)
@@ -51,7 +51,7 @@ func TestClusterChangesArePursued(t *testing.T) {
 	require.Equal(t, `POST /api/v1/cluster/remove {"shard":0,"node":"4","force":true,"dry_run":false}`, (*requests)[3])
 
 	fakeAdmin(t, progress(false, "one", "w1"), progress(true, "two", ""))
-	require.Equal(t, progress(true, "one two", ""), into[admin.Progress](t, chronik(t, "", "cluster", "drain", "4", "--json")))
+	require.Equal(t, progress(true, "one two", ""), into[adminapi.Progress](t, chronik(t, "", "cluster", "drain", "4", "--json")))
 	fakeAdmin(t, 409)
 	chronik(t, "", "cluster", "drain", "4").fails(t, exitFailure, "the sentence for 409")
 	requests = fakeAdmin(t, progress(false, "would", "w"))
@@ -69,20 +69,20 @@ func TestClusterChangesArePursued(t *testing.T) {
 // with everything in it.
 func TestClusterStatusTable(t *testing.T) {
 	lag, yes, no := uint64(17), true, false
-	c := &admin.Cluster{
+	c := &adminapi.Cluster{
 		ClusterID: "abc", Node: 1, Controller: 2, Topics: 1, Partitions: 12,
-		Nodes: []admin.Node{
+		Nodes: []adminapi.Node{
 			{ID: 1, Name: "n1", Gossip: "alive", KafkaAddr: "h:1", RaftAddr: "h:2", LinkUp: true, Leads: 1, Replicas: 2, Version: "1"},
 			{ID: 2, Name: "n2", Gossip: "alive", LinkUp: true},
 			{ID: 3, Name: "n3", Gossip: "alive"},
 			{ID: 4, Name: "n4", Gossip: "left", Fenced: true, Rack: "r"},
 		},
-		Shards: []admin.Shard{
-			{ID: 1, Kind: "meta", Leader: 2, Preferred: -1, Term: 7, Replicas: []admin.Replica{{Node: 2, Role: "voter", LagEntries: new(uint64), InSync: &yes}, {Node: 1, Role: "non-voter", LagEntries: &lag, InSync: &no}}},
-			{ID: 2, Kind: "data", Leader: -1, Preferred: 1, Partitions: 12, Replicas: []admin.Replica{{Node: 1, Role: "leaving"}}},
-			{ID: 3, Kind: "data", Leader: 1, Preferred: 1, Replicas: []admin.Replica{{Node: 1, Role: "voter", Damaged: 2}, {Node: 2, Role: "voter", Diverged: true}}},
+		Shards: []adminapi.Shard{
+			{ID: 1, Kind: "meta", Leader: 2, Preferred: -1, Term: 7, Replicas: []adminapi.Replica{{Node: 2, Role: "voter", LagEntries: new(uint64), InSync: &yes}, {Node: 1, Role: "non-voter", LagEntries: &lag, InSync: &no}}},
+			{ID: 2, Kind: "data", Leader: -1, Preferred: 1, Partitions: 12, Replicas: []adminapi.Replica{{Node: 1, Role: "leaving"}}},
+			{ID: 3, Kind: "data", Leader: 1, Preferred: 1, Replicas: []adminapi.Replica{{Node: 1, Role: "voter", Damaged: 2}, {Node: 2, Role: "voter", Diverged: true}}},
 		},
-		Moves: []admin.Move{
+		Moves: []adminapi.Move{
 			{Topic: "t", Partition: 3, From: 2, To: 5, Phase: "pulling"},
 			{
 				Topic: "t", Partition: 4, From: 2, To: 5, Phase: "pulling",
@@ -106,8 +106,8 @@ func TestClusterStatusTable(t *testing.T) {
 		require.Regexp(t, "(?m)"+line, out)
 	}
 	require.Less(t, strings.Index(out, "it burns"), strings.Index(out, "NODE"))
-	require.Equal(t, *c, into[admin.Cluster](t, chronik(t, "", "cluster", "status", "--json")))
-	fakeAdmin(t, &admin.Cluster{})
+	require.Equal(t, *c, into[adminapi.Cluster](t, chronik(t, "", "cluster", "status", "--json")))
+	fakeAdmin(t, &adminapi.Cluster{})
 	require.Contains(t, chronik(t, "", "cluster", "status").ok(t).out, "no problems\n")
 	fakeAdmin(t, 503)
 	chronik(t, "", "cluster", "status").fails(t, exitFailure, "the sentence for 503")
@@ -116,20 +116,20 @@ func TestClusterStatusTable(t *testing.T) {
 // Goal: the levels are told in words and as JSON, and raised by the same requests
 // as other changes.
 func TestClusterFeatures(t *testing.T) {
-	requests := fakeAdmin(t, &admin.Cluster{Level: 1, UpgradeTo: 2, Nodes: []admin.Node{{ID: 1, Name: "n1", Version: "v9", MaxLevel: 2}}})
+	requests := fakeAdmin(t, &adminapi.Cluster{Level: 1, UpgradeTo: 2, Nodes: []adminapi.Node{{ID: 1, Name: "n1", Version: "v9", MaxLevel: 2}}})
 	out := chronik(t, "", "cluster", "features").ok(t).out
 	require.Contains(t, out, "level 1 is finalized, all nodes support 2")
 	require.Regexp(t, `(?m)^ +1 +n1 +v9 +2$`, out)
 	l := into[levels](t, chronik(t, "", "cluster", "features", "--json"))
 	require.Equal(t, levels{Level: 1, UpgradeTo: 2, Nodes: []nodeLevel{{1, "n1", "v9", 2}}}, l)
 	require.Len(t, *requests, 2)
-	requests = fakeAdmin(t, admin.Progress{Steps: []string{"goes"}, Waiting: []string{"w"}}, admin.Progress{Done: true, Steps: []string{}, Waiting: []string{}})
+	requests = fakeAdmin(t, adminapi.Progress{Steps: []string{"goes"}, Waiting: []string{"w"}}, adminapi.Progress{Done: true, Steps: []string{}, Waiting: []string{}})
 	require.Equal(t, "goes\nwaiting: w\n", chronik(t, "", "cluster", "features", "upgrade").ok(t).out)
 	require.Contains(t, (*requests)[0], "POST /api/v1/cluster/upgrade")
 	fakeAdmin(t, 409)
 	chronik(t, "", "cluster", "features", "upgrade").fails(t, exitFailure, "the sentence for 409")
 	chronik(t, "", "cluster", "features", "down").fails(t, exitUsage, "there is no command")
-	requests = fakeAdmin(t, admin.Progress{Done: true, Steps: []string{"again"}, Waiting: []string{}})
+	requests = fakeAdmin(t, adminapi.Progress{Done: true, Steps: []string{"again"}, Waiting: []string{}})
 	require.Equal(t, "again\n", chronik(t, "", "cluster", "undrain", "4").ok(t).out)
 	require.Contains(t, (*requests)[0], "POST /api/v1/cluster/undrain")
 }
@@ -157,12 +157,12 @@ func TestAdminAddress(t *testing.T) {
 // or a replica that was not asked makes the exit code 1, and JSON has all of it.
 // Method: scripted answers.
 func TestClusterCompare(t *testing.T) {
-	topics := []admin.Topic{{Name: "a", Partitions: 1}, {Name: "t", Partitions: 2}}
-	piece := func(from, to int64, done bool, d ...admin.Difference) admin.Comparison {
+	topics := []adminapi.Topic{{Name: "a", Partitions: 1}, {Name: "t", Partitions: 2}}
+	piece := func(from, to int64, done bool, d ...adminapi.Difference) adminapi.Comparison {
 		end := int64(20)
-		return admin.Comparison{
+		return adminapi.Comparison{
 			Topic: "t", Partition: 1, From: from, To: to, End: end, Done: done,
-			Replicas: []admin.ComparedReplica{{Node: 1, LogStart: new(int64), End: &end}, {Node: 2, LogStart: new(int64), End: &end}}, Differences: append([]admin.Difference{}, d...),
+			Replicas: []adminapi.ComparedReplica{{Node: 1, LogStart: new(int64), End: &end}, {Node: 2, LogStart: new(int64), End: &end}}, Differences: append([]adminapi.Difference{}, d...),
 		}
 	}
 	requests := fakeAdmin(t, topics, piece(0, 10, false), 503, piece(10, 20, true))
@@ -170,7 +170,7 @@ func TestClusterCompare(t *testing.T) {
 	require.Regexp(t, `(?m)^t +1 +0-20 +1,2 +equal$`, r.out)
 	require.Len(t, *requests, 4)
 
-	differs := admin.Difference{From: 3, To: 9, Nodes: []int32{2}, Problems: []string{"node 2: it burns"}}
+	differs := adminapi.Difference{From: 3, To: 9, Nodes: []int32{2}, Problems: []string{"node 2: it burns"}}
 	fakeAdmin(t, topics, piece(0, 10, false, differs), piece(10, 20, true))
 	r = chronik(t, "", "cluster", "compare", "t:1")
 	require.Contains(t, r.out, "DIFFERENT on 2 in 3-9: node 2: it burns")
@@ -178,13 +178,13 @@ func TestClusterCompare(t *testing.T) {
 	fakeAdmin(t, topics, piece(0, 10, false, differs), piece(10, 20, true))
 	r = chronik(t, "", "cluster", "compare", "t:1", "--json")
 	require.Equal(t, exitFailure, r.code)
-	var got admin.Comparison
+	var got adminapi.Comparison
 	require.NoError(t, json.Unmarshal([]byte(r.out), &got))
 	require.Equal(t, piece(0, 20, true, differs), got)
 
 	away := piece(0, 20, true)
 	away.Compacted = true
-	away.Replicas[1] = admin.ComparedReplica{Node: 2, Error: "it is away"}
+	away.Replicas[1] = adminapi.ComparedReplica{Node: 2, Error: "it is away"}
 	fakeAdmin(t, topics, away)
 	chronik(t, "", "cluster", "compare", "a").fails(t, exitFailure, "could not be compared")
 	requests = fakeAdmin(t, topics, piece(0, 20, true))
@@ -192,7 +192,7 @@ func TestClusterCompare(t *testing.T) {
 	require.Len(t, *requests, 4, "three partitions")
 	fakeAdmin(t, topics)
 	chronik(t, "", "cluster", "compare", "t:2").fails(t, exitFailure, "there is no t:2 in the cluster")
-	fakeAdmin(t, []admin.Topic{})
+	fakeAdmin(t, []adminapi.Topic{})
 	require.Equal(t, "there are no partitions\n", chronik(t, "", "cluster", "compare").ok(t).out)
 	fakeAdmin(t, topics, 409)
 	chronik(t, "", "cluster", "compare", "t").fails(t, exitFailure, "t:0: the sentence for 409")

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"chronik/actors/health/doctor"
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 	"chronik/protocol/text"
 )
 
@@ -22,8 +22,8 @@ const checkWait = 5 * time.Second
 
 // checkup is what doctor check found.
 type checkup struct {
-	Nodes    []int32         `json:"nodes"` // that told how they are
-	Findings []admin.Finding `json:"findings"`
+	Nodes    []int32            `json:"nodes"` // that told how they are
+	Findings []adminapi.Finding `json:"findings"`
 }
 
 func newDoctorCheck() *cobra.Command {
@@ -118,8 +118,8 @@ func (f *adminFlags) watchCheckups(cmd *cobra.Command) error {
 // answer is what came of asking one address.
 type answer struct {
 	addr string
-	peer *admin.Peer // nil if the address was given by the user
-	d    *admin.Diagnosis
+	peer *adminapi.Peer // nil if the address was given by the user
+	d    *adminapi.Diagnosis
 	err  error
 }
 
@@ -138,8 +138,8 @@ func (f *adminFlags) check(ctx context.Context) (*checkup, error) {
 		return nil, err
 	}
 	f.askAll(ctx, given)
-	var told []*admin.Diagnosis
-	peers := make(map[int32]admin.Peer)
+	var told []*adminapi.Diagnosis
+	peers := make(map[int32]adminapi.Peer)
 	for _, a := range given {
 		if a.err == nil {
 			told = append(told, a.d)
@@ -159,7 +159,7 @@ func (f *adminFlags) check(ctx context.Context) (*checkup, error) {
 		others = append(others, answer{addr: p.AdminAddr, peer: &p})
 	}
 	f.askAll(ctx, others)
-	silent := &admin.Diagnosis{}
+	silent := &adminapi.Diagnosis{}
 	for _, a := range slices.Concat(given, others) {
 		known := slices.ContainsFunc(others, func(o answer) bool { return a.peer == nil && o.addr == a.addr })
 		switch {
@@ -191,7 +191,7 @@ func (a *answer) ask(ctx context.Context, f *adminFlags) {
 		a.err = errors.New("its admin address is not known")
 		return
 	}
-	a.d = new(admin.Diagnosis)
+	a.d = new(adminapi.Diagnosis)
 	a.err = (&adminFlags{addr: a.addr, wait: checkWait, access: f.access, plaintext: f.plaintext}).get(ctx, "/api/v1/doctor", a.d)
 	if a.err == nil && a.peer != nil && a.d.Node != a.peer.ID {
 		a.err = fmt.Errorf("at its admin address %s answers node %d: name the addresses of all nodes with --admin", a.addr, a.d.Node)
@@ -199,12 +199,12 @@ func (a *answer) ask(ctx context.Context, f *adminFlags) {
 }
 
 // silence is the finding that a node does not tell how it is.
-func (a *answer) silence() admin.Finding {
+func (a *answer) silence() adminapi.Finding {
 	if a.peer != nil {
 		return doctor.Silence(a.peer.ID, a.peer.Name, sentence(a.err))
 	}
-	return admin.Finding{
-		Kind: admin.KindSilentNode, Subject: a.addr, Nodes: []int32{}, Topics: []admin.TopicPartitions{}, Groups: []string{},
+	return adminapi.Finding{
+		Kind: adminapi.KindSilentNode, Subject: a.addr, Nodes: []int32{}, Topics: []adminapi.TopicPartitions{}, Groups: []string{},
 		Problem: "a node does not tell how it is: " + sentence(a.err), Advice: doctor.SilenceAdvice,
 	}
 }
@@ -224,7 +224,7 @@ func (f *adminFlags) show(out io.Writer, c *checkup) error {
 	return nil
 }
 
-func printFinding(out io.Writer, f *admin.Finding) {
+func printFinding(out io.Writer, f *adminapi.Finding) {
 	text.Fprintf(out, "\n! %s\n", f.Problem)
 	if !f.Since.IsZero() {
 		text.Fprintf(out, "  since: %s, seen by node %s\n", f.Since.Local().Format(time.DateTime), joinInts(f.Nodes))
@@ -246,7 +246,7 @@ func printFinding(out io.Writer, f *admin.Finding) {
 }
 
 // hurtText names whom a finding hurts, if that is not too much.
-func hurtText(f *admin.Finding) string {
+func hurtText(f *adminapi.Finding) string {
 	const most = 5
 	var parts []string
 	if len(f.Shards) > 0 {

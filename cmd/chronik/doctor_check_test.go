@@ -12,17 +12,17 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/internal/tier"
+	"chronik/protocol/adminapi"
 )
 
 // Goal: a finding is shown with all that a person needs, and the exit code says that
 // there is one. Method: scripted answers.
 func TestDoctorCheckShowsFindings(t *testing.T) {
-	d := admin.Diagnosis{Node: 1, Name: "n1", Findings: []admin.Finding{{
-		Kind: admin.KindStuckActor, Subject: "commit/5.1", Nodes: []int32{1}, Since: time.Now(), Problem: "it is stuck", Advice: "free it", Shard: 5,
-		Topics: []admin.TopicPartitions{{Topic: "orders", Partitions: []int32{0, 1, 2, 7}}}, Groups: []string{"g"},
-		Actor: &admin.ActorState{Depth: 2, Messages: []admin.MailboxMessage{{Type: "*commit.Op", Count: 2, WaitedSeconds: 4}}, Stack: "goroutine 7\nhere"},
+	d := adminapi.Diagnosis{Node: 1, Name: "n1", Findings: []adminapi.Finding{{
+		Kind: adminapi.KindStuckActor, Subject: "commit/5.1", Nodes: []int32{1}, Since: time.Now(), Problem: "it is stuck", Advice: "free it", Shard: 5,
+		Topics: []adminapi.TopicPartitions{{Topic: "orders", Partitions: []int32{0, 1, 2, 7}}}, Groups: []string{"g"},
+		Actor: &adminapi.ActorState{Depth: 2, Messages: []adminapi.MailboxMessage{{Type: "*commit.Op", Count: 2, WaitedSeconds: 4}}, Stack: "goroutine 7\nhere"},
 	}}}
 	fakeAdmin(t, d)
 	r := chronik(t, "", "doctor", "check")
@@ -35,11 +35,11 @@ func TestDoctorCheckShowsFindings(t *testing.T) {
 	r.code = 0
 	require.Equal(t, "commit/5.1", into[checkup](t, r).Findings[0].Subject)
 
-	fakeAdmin(t, admin.Diagnosis{Node: 1})
+	fakeAdmin(t, adminapi.Diagnosis{Node: 1})
 	require.Equal(t, "nothing is wrong on 1 node\n", chronik(t, "", "doctor", "check").ok(t).out)
 	// A peer whose admin address leads to another node, and one without any.
 	requests := fakeAdmin(t, &d)
-	d.Findings, d.Peers = nil, []admin.Peer{{ID: 2, Name: "n2", AdminAddr: os.Getenv("CHRONIK_ADMIN")}, {ID: 3, Name: "n3"}}
+	d.Findings, d.Peers = nil, []adminapi.Peer{{ID: 2, Name: "n2", AdminAddr: os.Getenv("CHRONIK_ADMIN")}, {ID: 3, Name: "n3"}}
 	r = chronik(t, "", "doctor", "check")
 	r.fails(t, exitFailure, "2 problems found")
 	require.Contains(t, r.out, "answers node 1: name the addresses of all nodes with --admin")
@@ -95,23 +95,23 @@ func TestDoctorNamesTheCulprit(t *testing.T) {
 	first := c.nodes[0]
 	first.chronik(t, "", "topic", "create", "orders", "-p", "12", "-r", "3").ok(t)
 	keepBusy(t, first, "orders")
-	check := func() (found []admin.Finding) {
+	check := func() (found []adminapi.Finding) {
 		r := runCommand(t, command(t, []string{"CHRONIK_ADMIN=" + first.ready["admin"]}, "doctor", "check", "--json"), "")
 		code := r.code
 		r.code = 0
 		all := into[checkup](t, r).Findings
 		require.Equal(t, min(len(all), 1), code)
 		for _, f := range all {
-			if f.Kind != admin.KindSlowDisk && f.Kind != admin.KindHotMailbox && !strings.Contains(f.Problem, "gets no processor") {
+			if f.Kind != adminapi.KindSlowDisk && f.Kind != adminapi.KindHotMailbox && !strings.Contains(f.Problem, "gets no processor") {
 				found = append(found, f)
 			}
 		}
 		return found
 	}
-	find := func(kind, subject string) (f admin.Finding) {
+	find := func(kind, subject string) (f adminapi.Finding) {
 		eventually(t, fmt.Sprintf("%s of %s is found", kind, subject), func() bool {
 			all := check()
-			i := slices.IndexFunc(all, func(f admin.Finding) bool { return f.Kind == kind && strings.HasPrefix(f.Subject, subject) })
+			i := slices.IndexFunc(all, func(f adminapi.Finding) bool { return f.Kind == kind && strings.HasPrefix(f.Subject, subject) })
 			if i >= 0 {
 				f = all[i]
 			}
@@ -129,7 +129,7 @@ func TestDoctorNamesTheCulprit(t *testing.T) {
 	})
 
 	shards := first.clusterStatus(t).Shards
-	i := slices.IndexFunc(shards, func(s admin.Shard) bool { return s.Kind == "data" && s.Partitions > 0 && s.Leader >= 0 })
+	i := slices.IndexFunc(shards, func(s adminapi.Shard) bool { return s.Kind == "data" && s.Partitions > 0 && s.Leader >= 0 })
 	leader := c.nodes[slices.IndexFunc(c.nodes[:], func(n *node) bool { return n.ready["node_id"] == fmt.Sprint(shards[i].Leader) })]
 	commit := fmt.Sprintf("commit/%d", shards[i].ID)
 	chaos := func(args ...string) {
@@ -137,7 +137,7 @@ func TestDoctorNamesTheCulprit(t *testing.T) {
 	}
 	began := time.Now()
 	chaos("inject", "--target", commit, "--fault", "stall", "--for", "10m")
-	f := find(admin.KindStuckActor, commit)
+	f := find(adminapi.KindStuckActor, commit)
 	t.Logf("the culprit was named %v after it was stalled", time.Since(began).Round(10*time.Millisecond))
 	require.Equal(t, []int32{shards[i].Leader}, f.Nodes)
 	require.Equal(t, "orders", f.Topics[0].Topic)
@@ -148,15 +148,15 @@ func TestDoctorNamesTheCulprit(t *testing.T) {
 
 	began = time.Now()
 	chaos("inject", "--target", commit, "--fault", "worker-stall", "--for", "10m")
-	f = find(admin.KindStuckActor, commit)
+	f = find(adminapi.KindStuckActor, commit)
 	t.Logf("an actor in a turn was named after %v", time.Since(began).Round(10*time.Millisecond))
 	require.Contains(t, f.Actor.Stack, "goroutine ")
 	chaos("clear")
 
 	c.nodes[2].kill(t)
 	dead := "node " + c.nodes[2].ready["node_id"]
-	require.Contains(t, find(admin.KindSilentNode, dead).Problem, "connection refused")
-	require.Contains(t, find(admin.KindUnderReplicated, "shard").Problem, dead)
+	require.Contains(t, find(adminapi.KindSilentNode, dead).Problem, "connection refused")
+	require.Contains(t, find(adminapi.KindUnderReplicated, "shard").Problem, dead)
 	c.nodes[1].kill(t)
-	require.Contains(t, find(admin.KindLeaderless, "shard").Advice, "stop node "+c.nodes[0].ready["node_id"]+", run chronik doctor recover-shard --all --data-dir /")
+	require.Contains(t, find(adminapi.KindLeaderless, "shard").Advice, "stop node "+c.nodes[0].ready["node_id"]+", run chronik doctor recover-shard --all --data-dir /")
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/chaos/process"
 	"chronik/internal/tier"
+	"chronik/protocol/adminapi"
 )
 
 // trio is three nodes of one cluster, with directories and fixed addresses.
@@ -62,13 +62,13 @@ func (n *node) kill(t *testing.T) {
 	n.cmd.Wait() // its exit code says that it was killed
 }
 
-func (n *node) clusterStatus(t *testing.T) *admin.Cluster {
+func (n *node) clusterStatus(t *testing.T) *adminapi.Cluster {
 	t.Helper()
 	r := runCommand(t, command(t, []string{"CHRONIK_ADMIN=" + n.ready["admin"]}, "cluster", "status", "--json"), "")
 	if r.code != 0 {
-		return &admin.Cluster{}
+		return &adminapi.Cluster{}
 	}
-	c := into[admin.Cluster](t, r)
+	c := into[adminapi.Cluster](t, r)
 	return &c
 }
 

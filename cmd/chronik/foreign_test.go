@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/chaos"
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 // evil is a name that a terminal would obey, and that looks like a line of its own.
@@ -75,7 +75,7 @@ func harmless(t *testing.T, what string, r result) {
 // Goal: text that came from others is shown by every command that asks a node, and never obeyed.
 // Method: nodes whose every word is evil.
 func TestTextOfNodesIsShown(t *testing.T) {
-	status, diagnosis, progress := filled[admin.Cluster](), filled[admin.Diagnosis](), filled[admin.Progress]()
+	status, diagnosis, progress := filled[adminapi.Cluster](), filled[adminapi.Diagnosis](), filled[adminapi.Progress]()
 	diagnosis.Peers, diagnosis.Findings[0].Actor.Stack = nil, "main.main()\n    main.go:1" // a stack has lines
 	fault := filled[chaos.Fault]()
 	for _, c := range []struct {
@@ -85,7 +85,7 @@ func TestTextOfNodesIsShown(t *testing.T) {
 		{"cluster status", []any{status}},
 		{"cluster features", []any{status}},
 		{"cluster drain 1", []any{progress}},
-		{"cluster compare", []any{[]admin.Topic{{Name: evil, Partitions: 1}}, filled[admin.Comparison]()}},
+		{"cluster compare", []any{[]adminapi.Topic{{Name: evil, Partitions: 1}}, filled[adminapi.Comparison]()}},
 		{"doctor check", []any{diagnosis}},
 		{"chaos list", []any{chaos.Status{Active: []chaos.Fault{fault}}}},
 		{"chaos status", []any{chaos.Status{Ended: []chaos.Fault{fault}}}},

@@ -31,9 +31,9 @@ import (
 	"chronik/actors/broker"
 	"chronik/actors/health/doctor"
 	"chronik/actors/serve/certs/certstest"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/chaos/process"
 	"chronik/internal/tier"
+	"chronik/protocol/adminapi"
 )
 
 // labels are those of one series; __name__ is its name.
@@ -78,7 +78,7 @@ func TestEachFindingHasAnAlert(t *testing.T) {
 	}
 	for _, kind := range doctor.Kinds() {
 		want := fmt.Sprintf(`chronik_doctor_found{kind=%q}`, kind)
-		if kind == admin.KindCutLink {
+		if kind == adminapi.KindCutLink {
 			want = "chronik_link_up == 0"
 		}
 		require.Equal(t, 1, strings.Count(rules.String(), want), kind)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 // reportEvery is how often long work says how far it is where nobody watches a terminal.
@@ -73,14 +73,14 @@ func during(out io.Writer, what string, work func() error) error {
 // underWay asks how far copies of replicas and moves of partitions are. It is empty if there
 // are none, or nobody says.
 func (f *adminFlags) underWay(ctx context.Context) string {
-	var c admin.Cluster
+	var c adminapi.Cluster
 	if f.get(ctx, "/api/v1/cluster", &c) != nil {
 		return ""
 	}
 	return underWay(&c)
 }
 
-func underWay(c *admin.Cluster) string {
+func underWay(c *adminapi.Cluster) string {
 	var parts []string
 	add := func(n int, what string, done, total int64) {
 		if n == 0 {

@@ -9,19 +9,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 // Goal: whoever waits for copies sees how far they are together.
 func TestUnderWay(t *testing.T) {
 	mib := func(n int64) *int64 { return new(n << 20) }
-	require.Empty(t, underWay(&admin.Cluster{}))
-	c := &admin.Cluster{
-		Shards: []admin.Shard{
-			{Replicas: []admin.Replica{{}, {Fill: &admin.Fill{BytesDone: 10 << 20, BytesTotal: 30 << 20}}}},
-			{Replicas: []admin.Replica{{Fill: &admin.Fill{BytesDone: 20 << 20, BytesTotal: 30 << 20}}}},
+	require.Empty(t, underWay(&adminapi.Cluster{}))
+	c := &adminapi.Cluster{
+		Shards: []adminapi.Shard{
+			{Replicas: []adminapi.Replica{{}, {Fill: &adminapi.Fill{BytesDone: 10 << 20, BytesTotal: 30 << 20}}}},
+			{Replicas: []adminapi.Replica{{Fill: &adminapi.Fill{BytesDone: 20 << 20, BytesTotal: 30 << 20}}}},
 		},
-		Moves: []admin.Move{{BytesDone: mib(1), BytesTotal: mib(4)}, {}},
+		Moves: []adminapi.Move{{BytesDone: mib(1), BytesTotal: mib(4)}, {}},
 	}
 	require.Equal(t, "2 replicas on the way, 30 of 60 MiB (50 %); 2 partitions on the way, 1 of 4 MiB (25 %)", underWay(c))
 	c.Shards = nil

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 	"chronik/protocol/text"
 )
 
@@ -27,11 +27,11 @@ the cluster.
   chronik start --secure-token chronik-invite-…`,
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if life < time.Second || life > admin.InvitationMax {
+			if life < time.Second || life > adminapi.InvitationMax {
 				return usagef("--for %v is not between a second and a week", life)
 			}
-			var i admin.Invitation
-			if err := f.post(cmd.Context(), "/api/v1/invitations", admin.Invite{Seconds: int64(life / time.Second)}, &i); err != nil {
+			var i adminapi.Invitation
+			if err := f.post(cmd.Context(), "/api/v1/invitations", adminapi.Invite{Seconds: int64(life / time.Second)}, &i); err != nil {
 				return err
 			}
 			if f.json {

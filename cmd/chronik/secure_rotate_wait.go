@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"chronik/actors/peers/rotation"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cmd/chronik/access"
+	"chronik/protocol/adminapi"
 	"chronik/protocol/text"
 )
 
@@ -116,13 +116,13 @@ func (s *successor) oldCA() (*x509.Certificate, error) {
 }
 
 // status returns the first response that any client gets from any address, or the first error.
-func (f *rotateFlags) status(ctx context.Context, addrs []string, clients []*access.Client) (*admin.Rotation, error) {
+func (f *rotateFlags) status(ctx context.Context, addrs []string, clients []*access.Client) (*adminapi.Rotation, error) {
 	var first error
 	for _, addr := range addrs {
 		for _, c := range clients {
 			one := f.adminFlags
 			one.addr, one.access.made = addr, c
-			var status admin.Rotation
+			var status adminapi.Rotation
 			err := one.get(ctx, "/api/v1/rotation", &status)
 			if err == nil {
 				return &status, nil
@@ -137,12 +137,12 @@ func (f *rotateFlags) status(ctx context.Context, addrs []string, clients []*acc
 
 // waitsFor describes the nodes that hold up the rotation to a bundle: those with a problem, and
 // those in the earliest phase. It is empty when all nodes have finished.
-func waitsFor(status *admin.Rotation, bundle string) string {
+func waitsFor(status *adminapi.Rotation, bundle string) string {
 	if len(status.Nodes) == 0 {
 		return "the cluster's list of nodes"
 	}
 	phases := []string{rotation.TrustBoth.String(), rotation.UseNew.String(), rotation.DropOld.String()}
-	rank := func(n admin.RotationNode) int {
+	rank := func(n adminapi.RotationNode) int {
 		switch bundle {
 		case n.Bundle:
 			return len(phases)
@@ -151,7 +151,7 @@ func waitsFor(status *admin.Rotation, bundle string) string {
 		}
 		return -1
 	}
-	earliest := rank(slices.MinFunc(status.Nodes, func(a, b admin.RotationNode) int { return rank(a) - rank(b) }))
+	earliest := rank(slices.MinFunc(status.Nodes, func(a, b adminapi.RotationNode) int { return rank(a) - rank(b) }))
 	var lines []string
 	for _, n := range status.Nodes {
 		if n.Bundle == bundle || rank(n) > earliest && n.Problem == "" {
@@ -159,7 +159,7 @@ func waitsFor(status *admin.Rotation, bundle string) string {
 		}
 		state := "is in phase " + n.Phase
 		switch {
-		case n.Phase == admin.PhaseUnknown:
+		case n.Phase == adminapi.PhaseUnknown:
 			state = "does not respond (start it, or remove it with 'chronik cluster remove')"
 		case n.Next != bundle:
 			state = "does not have the new bundle"
@@ -172,7 +172,7 @@ func waitsFor(status *admin.Rotation, bundle string) string {
 	return strings.Join(lines, "; ")
 }
 
-func printNotRotated(out io.Writer, status *admin.Rotation) {
+func printNotRotated(out io.Writer, status *adminapi.Rotation) {
 	if !status.FirstUser {
 		text.Fprintf(out, "no password was changed, because the cluster had users before it got a bundle: skip step 3, and use 'chronik user passwd'\n")
 	}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 // Certificate is the state of one of a node's TLS servers.
@@ -31,8 +31,8 @@ func judgeCertificates(f *Facts) (out []symptom) {
 	for i := range f.Certificates {
 		c := &f.Certificates[i]
 		add := func(subject, problem, advice string) {
-			out = append(out, symptom{Finding: admin.Finding{
-				Kind: admin.KindCertificate, Subject: subject + " for " + c.To, Problem: problem,
+			out = append(out, symptom{Finding: adminapi.Finding{
+				Kind: adminapi.KindCertificate, Subject: subject + " for " + c.To, Problem: problem,
 				Advice: advice + "; the node reloads its files without a restart",
 			}})
 		}

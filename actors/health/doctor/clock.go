@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 // Clock is by how much the machine's clock is ahead of the time that the node goes by, 0 if
@@ -22,8 +22,8 @@ func judgeClock(f *Facts) []symptom {
 	if by < 0 {
 		by, where = -by, "behind"
 	}
-	return []symptom{{Finding: admin.Finding{
-		Kind: admin.KindWrongClock, Subject: "clock", Since: f.Clock.Since,
+	return []symptom{{Finding: adminapi.Finding{
+		Kind: adminapi.KindWrongClock, Subject: "clock", Since: f.Clock.Since,
 		Problem: fmt.Sprintf("the machine's clock is %v %s: the node goes by the time that has really passed, and nothing expires by that clock", by, where),
 		Advice: "put the clock right, and have it follow a time server; if it is right, wait: it counts once the clocks of most nodes show the same, " +
 			"or, with a single node, when it has stood for a day",

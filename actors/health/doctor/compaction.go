@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 	"chronik/wal/partlog"
 )
 
@@ -22,9 +22,9 @@ func judgeCompaction(f *Facts) (out []symptom) {
 		case s.Offset < 0:
 			problem = fmt.Sprintf("compaction of partition %s keeps failing: %v", name, s.Reason)
 		}
-		out = append(out, symptom{Finding: admin.Finding{
-			Kind: admin.KindStuckCompaction, Subject: "partition " + name, Since: s.Since, Problem: problem, Advice: advice,
-			Topics: []admin.TopicPartitions{{Topic: s.Topic, Partitions: []int32{s.Partition}}},
+		out = append(out, symptom{Finding: adminapi.Finding{
+			Kind: adminapi.KindStuckCompaction, Subject: "partition " + name, Since: s.Since, Problem: problem, Advice: advice,
+			Topics: []adminapi.TopicPartitions{{Topic: s.Topic, Partitions: []int32{s.Partition}}},
 		}})
 	}
 	return out

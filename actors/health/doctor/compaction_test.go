@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/actors/shards/retention"
+	"chronik/protocol/adminapi"
 	"chronik/wal/partlog"
 )
 
@@ -19,7 +19,7 @@ func TestStuckCompactionIsFound(t *testing.T) {
 		{Topic: "users", Partition: 3, Offset: -1, Reason: syscall.ENOSPC},
 	}})
 	require.Len(t, found, 2)
-	require.Equal(t, admin.KindStuckCompaction, found[0].Kind)
+	require.Equal(t, adminapi.KindStuckCompaction, found[0].Kind)
 	require.Equal(t, "compaction of partition users/2 does not get past offset 70: a transaction is still open", found[0].Problem)
 	require.Contains(t, found[0].Advice, "chronik txn abort")
 	require.Equal(t, "compaction of partition users/3 keeps failing: no space left on device", found[1].Problem)

@@ -9,9 +9,9 @@ import (
 
 	"chronik/actors/runtime"
 	"chronik/actors/serve/conn"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/groupfsm"
 	"chronik/protocol"
+	"chronik/protocol/adminapi"
 )
 
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
@@ -19,13 +19,13 @@ var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 // shard is one with three voters that this node leads; those in the list do not
 // answer.
 func shard(away ...int32) Shard {
-	sh := Shard{Shard: admin.Shard{ID: 5, Kind: "data", Factor: 3, Leader: 1}}
+	sh := Shard{Shard: adminapi.Shard{ID: 5, Kind: "data", Factor: 3, Leader: 1}}
 	for node := range int32(3) {
 		inSync, lag := true, uint64(0)
 		for _, a := range away {
 			inSync = inSync && a != node+1
 		}
-		sh.Replicas = append(sh.Replicas, admin.Replica{Node: node + 1, Role: "voter", InSync: &inSync, LagEntries: &lag})
+		sh.Replicas = append(sh.Replicas, adminapi.Replica{Node: node + 1, Role: "voter", InSync: &inSync, LagEntries: &lag})
 	}
 	return sh
 }
@@ -50,7 +50,7 @@ func TestSymptomsAreToldInTime(t *testing.T) {
 		return Facts{Actors: []Actor{{Name: name, Cause: c, Waited: waited}}}
 	}
 	txn := func(t Transaction) Facts {
-		t.Since, t.Partitions = noon.Add(-time.Hour), []admin.TopicPartitions{{Topic: "orders", Partitions: []int32{3, 4}}}
+		t.Since, t.Partitions = noon.Add(-time.Hour), []adminapi.TopicPartitions{{Topic: "orders", Partitions: []int32{3, 4}}}
 		return Facts{Transactions: []Transaction{t}}
 	}
 	few := shard()
@@ -66,41 +66,41 @@ func TestSymptomsAreToldInTime(t *testing.T) {
 		after time.Duration
 		says  string
 	}{
-		"stuck in a turn":     {actor("commit/5.2", runtime.InTurn, 2*time.Second), admin.KindStuckActor, 0, "commits the appends of shard 5, has not ended its turn"},
-		"held by a fault":     {actor("partition/my.orders/2@9.1", runtime.Injected, time.Minute), admin.KindStuckActor, 0, "stalled by an injected fault"},
-		"waits for restart":   {actor("metadata", runtime.Failed, time.Minute), admin.KindStuckActor, 0, "actor metadata has failed"},
-		"no worker":           {actor("link/a/b", runtime.NoWorker, time.Minute), admin.KindStuckActor, 0, "gets no processor"},
-		"hot":                 {actor("coordinator/3", runtime.InTurn, 1500*time.Millisecond), admin.KindHotMailbox, 5 * time.Second, "more than it can handle"},
+		"stuck in a turn":     {actor("commit/5.2", runtime.InTurn, 2*time.Second), adminapi.KindStuckActor, 0, "commits the appends of shard 5, has not ended its turn"},
+		"held by a fault":     {actor("partition/my.orders/2@9.1", runtime.Injected, time.Minute), adminapi.KindStuckActor, 0, "stalled by an injected fault"},
+		"waits for restart":   {actor("metadata", runtime.Failed, time.Minute), adminapi.KindStuckActor, 0, "actor metadata has failed"},
+		"no worker":           {actor("link/a/b", runtime.NoWorker, time.Minute), adminapi.KindStuckActor, 0, "gets no processor"},
+		"hot":                 {actor("coordinator/3", runtime.InTurn, 1500*time.Millisecond), adminapi.KindHotMailbox, 5 * time.Second, "more than it can handle"},
 		"healthy shard":       {led(shard(), same), "", 0, ""},
 		"not the leader":      {led(unknown, same), "", 0, ""},
-		"replica away":        {led(shard(3), same), admin.KindUnderReplicated, 10 * time.Second, "2 of 3 replicas in sync: node 3 does not answer"},
-		"replica behind":      {led(shard(2), func(sh *Shard) { *sh.Replicas[1].LagEntries = 1 << 30 }), admin.KindUnderReplicated, 10 * time.Second, "node 2 is behind"},
-		"too few":             {led(few, same), admin.KindUnderReplicated, 10 * time.Second, "has 2 of the 3 replicas that it wants"},
-		"leaderless":          {led(unknown, func(sh *Shard) { sh.Leaderless = "shard 5 has no leader" }), admin.KindLeaderless, 5 * time.Second, "no leader"},
-		"node is away":        {Facts{Node: 2, Unreached: []Peer{{ID: 1, Name: "a"}}}, admin.KindCutLink, 3 * time.Second, "node 2 does not reach node 1 (a): that one is down, or the network"},
-		"cut link":            {Facts{Node: 2, Unreached: []Peer{{ID: 1, Name: "a", Via: 3}}}, admin.KindCutLink, 3 * time.Second, "the network between nodes 1 and 2 fails: they do not reach each other, and node 3 reaches both"},
-		"damaged":             {led(shard(), func(sh *Shard) { sh.Faults = []string{"files are damaged"} }), admin.KindDamaged, 0, "files are damaged"},
-		"append waits":        {led(shard(), func(sh *Shard) { sh.Waited = 5 * time.Second }), admin.KindLostAppend, 0, "gets no outcome"},
+		"replica away":        {led(shard(3), same), adminapi.KindUnderReplicated, 10 * time.Second, "2 of 3 replicas in sync: node 3 does not answer"},
+		"replica behind":      {led(shard(2), func(sh *Shard) { *sh.Replicas[1].LagEntries = 1 << 30 }), adminapi.KindUnderReplicated, 10 * time.Second, "node 2 is behind"},
+		"too few":             {led(few, same), adminapi.KindUnderReplicated, 10 * time.Second, "has 2 of the 3 replicas that it wants"},
+		"leaderless":          {led(unknown, func(sh *Shard) { sh.Leaderless = "shard 5 has no leader" }), adminapi.KindLeaderless, 5 * time.Second, "no leader"},
+		"node is away":        {Facts{Node: 2, Unreached: []Peer{{ID: 1, Name: "a"}}}, adminapi.KindCutLink, 3 * time.Second, "node 2 does not reach node 1 (a): that one is down, or the network"},
+		"cut link":            {Facts{Node: 2, Unreached: []Peer{{ID: 1, Name: "a", Via: 3}}}, adminapi.KindCutLink, 3 * time.Second, "the network between nodes 1 and 2 fails: they do not reach each other, and node 3 reaches both"},
+		"damaged":             {led(shard(), func(sh *Shard) { sh.Faults = []string{"files are damaged"} }), adminapi.KindDamaged, 0, "files are damaged"},
+		"append waits":        {led(shard(), func(sh *Shard) { sh.Waited = 5 * time.Second }), adminapi.KindLostAppend, 0, "gets no outcome"},
 		"append on its way":   {led(shard(), func(sh *Shard) { sh.Waited = 4 * time.Second }), "", 0, ""},
-		"produce waits":       {Facts{Requests: []conn.Unanswered{request(protocol.Produce, 41*time.Second)}}, admin.KindLostRequest, 0, `client 10.0.0.1:7 ("app") waits for the answer to Produce`},
+		"produce waits":       {Facts{Requests: []conn.Unanswered{request(protocol.Produce, 41*time.Second)}}, adminapi.KindLostRequest, 0, `client 10.0.0.1:7 ("app") waits for the answer to Produce`},
 		"fetch waits":         {Facts{Requests: []conn.Unanswered{request(protocol.Fetch, time.Minute)}}, "", 0, ""},
-		"fetch is forgotten":  {Facts{Requests: []conn.Unanswered{request(protocol.Fetch, 11*time.Minute)}}, admin.KindLostRequest, 0, "Fetch"},
+		"fetch is forgotten":  {Facts{Requests: []conn.Unanswered{request(protocol.Fetch, 11*time.Minute)}}, adminapi.KindLostRequest, 0, "Fetch"},
 		"join waits":          {Facts{Requests: []conn.Unanswered{request(protocol.JoinGroup, time.Hour)}}, "", 0, ""},
 		"credits in use":      {Facts{Credits: Credits{InUse: 10, Held: 10}}, "", 0, ""},
-		"credits leaked":      {Facts{Credits: Credits{InUse: 11, Held: 10}}, admin.KindCreditLeak, 30 * time.Second, "no request is in flight"},
+		"credits leaked":      {Facts{Credits: Credits{InUse: 11, Held: 10}}, adminapi.KindCreditLeak, 30 * time.Second, "no request is in flight"},
 		"fast disk":           {Facts{Disk: Disk{Fsync: 99 * time.Millisecond, Writing: time.Second}}, "", 0, ""},
-		"slow disk":           {Facts{Disk: Disk{Fsync: 100 * time.Millisecond}}, admin.KindSlowDisk, 5 * time.Second, "fsync"},
-		"full disk":           {Facts{Disk: Disk{Full: true}}, admin.KindFullDisk, 0, "refuses all records"},
-		"hanging disk":        {Facts{Disk: Disk{Writing: 2 * time.Second}}, admin.KindSlowDisk, 0, "fsync"},
+		"slow disk":           {Facts{Disk: Disk{Fsync: 100 * time.Millisecond}}, adminapi.KindSlowDisk, 5 * time.Second, "fsync"},
+		"full disk":           {Facts{Disk: Disk{Full: true}}, adminapi.KindFullDisk, 0, "refuses all records"},
+		"hanging disk":        {Facts{Disk: Disk{Writing: 2 * time.Second}}, adminapi.KindSlowDisk, 0, "fsync"},
 		"fresh certificate":   {Facts{Certificates: []Certificate{{Expires: noon.Add(31 * 24 * time.Hour)}}}, "", 0, ""},
-		"certificate ends":    {Facts{Certificates: []Certificate{{Expires: noon.Add(29 * 24 * time.Hour)}}}, admin.KindCertificate, 0, "expires at 2026-01-30 12:00:00"},
-		"certificate is over": {Facts{Certificates: []Certificate{{Expires: noon}}}, admin.KindCertificate, 0, "has expired"},
-		"certificate is bad":  {Facts{Certificates: []Certificate{{Expires: noon.Add(99 * 24 * time.Hour), Problem: "half a file"}}}, admin.KindCertificate, 0, "not in force: half a file"},
-		"transaction hangs":   {txn(Transaction{Producer: 7, Offset: 12}), admin.KindHangingTxn, time.Minute, "a transaction of producer 7 hangs in orders-3"},
-		"marker is not taken": {txn(Transaction{ID: "billing", Commit: true}), admin.KindHangingTxn, 0, "of billing was committed and cannot end in orders-3"},
+		"certificate ends":    {Facts{Certificates: []Certificate{{Expires: noon.Add(29 * 24 * time.Hour)}}}, adminapi.KindCertificate, 0, "expires at 2026-01-30 12:00:00"},
+		"certificate is over": {Facts{Certificates: []Certificate{{Expires: noon}}}, adminapi.KindCertificate, 0, "has expired"},
+		"certificate is bad":  {Facts{Certificates: []Certificate{{Expires: noon.Add(99 * 24 * time.Hour), Problem: "half a file"}}}, adminapi.KindCertificate, 0, "not in force: half a file"},
+		"transaction hangs":   {txn(Transaction{Producer: 7, Offset: 12}), adminapi.KindHangingTxn, time.Minute, "a transaction of producer 7 hangs in orders-3"},
+		"marker is not taken": {txn(Transaction{ID: "billing", Commit: true}), adminapi.KindHangingTxn, 0, "of billing was committed and cannot end in orders-3"},
 		"stable group":        {group(groupfsm.Stable, nil), "", 0, ""},
-		"endless rebalance":   {group(groupfsm.PreparingRebalance, nil), admin.KindStalledGroup, time.Minute, "does not come to an end"},
-		"group stays":         {group(groupfsm.Stable, behind), admin.KindStalledGroup, 5 * time.Minute, "orders-2: it stays at offset 7"},
+		"endless rebalance":   {group(groupfsm.PreparingRebalance, nil), adminapi.KindStalledGroup, time.Minute, "does not come to an end"},
+		"group stays":         {group(groupfsm.Stable, behind), adminapi.KindStalledGroup, 5 * time.Minute, "orders-2: it stays at offset 7"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var r Record
@@ -149,13 +149,13 @@ func TestSymptomsThatPassAreNotTold(t *testing.T) {
 
 // Goal: a finding says whom it hurts, from the name of the actor alone.
 func TestActorsHurtTheirPartitions(t *testing.T) {
-	hurt := func(name string) admin.Finding {
+	hurt := func(name string) adminapi.Finding {
 		var r Record
 		return r.Examine(&Facts{Now: noon, Actors: []Actor{{Name: name, Waited: time.Minute}}})[0]
 	}
 	require.EqualValues(t, 12, hurt("commit/12.3").Shard)
-	require.Equal(t, []admin.TopicPartitions{{Topic: "my.orders", Partitions: []int32{2}}}, hurt("partition/my.orders/2@9.1").Topics)
-	require.Equal(t, []admin.TopicPartitions{{Topic: "__consumer_offsets", Partitions: []int32{3}}}, hurt("coordinator/3.1").Topics)
+	require.Equal(t, []adminapi.TopicPartitions{{Topic: "my.orders", Partitions: []int32{2}}}, hurt("partition/my.orders/2@9.1").Topics)
+	require.Equal(t, []adminapi.TopicPartitions{{Topic: "__consumer_offsets", Partitions: []int32{3}}}, hurt("coordinator/3.1").Topics)
 	require.Empty(t, hurt("metadata").Topics)
 }
 
@@ -175,38 +175,38 @@ func TestOnlyLostShardsAreToBeRecovered(t *testing.T) {
 // Goal: what several nodes see is told once, with the earliest time; what each has of its
 // own is told for each; causes come first.
 func TestMerge(t *testing.T) {
-	node := func(id int32) *admin.Diagnosis {
+	node := func(id int32) *adminapi.Diagnosis {
 		since := noon.Add(-time.Duration(id) * time.Second)
-		return &admin.Diagnosis{Node: id, Findings: []admin.Finding{
-			{Kind: admin.KindLeaderless, Subject: "shard 5", Shard: 5, Nodes: []int32{id}, Since: since},
-			{Kind: admin.KindSlowDisk, Subject: "disk", Nodes: []int32{id}, Since: since},
-			{Kind: admin.KindCutLink, Subject: "link 1-2", Nodes: []int32{id}, Since: since},
-			{Kind: admin.KindCutLink, Subject: "node 3", Nodes: []int32{id}, Since: since},
+		return &adminapi.Diagnosis{Node: id, Findings: []adminapi.Finding{
+			{Kind: adminapi.KindLeaderless, Subject: "shard 5", Shard: 5, Nodes: []int32{id}, Since: since},
+			{Kind: adminapi.KindSlowDisk, Subject: "disk", Nodes: []int32{id}, Since: since},
+			{Kind: adminapi.KindCutLink, Subject: "link 1-2", Nodes: []int32{id}, Since: since},
+			{Kind: adminapi.KindCutLink, Subject: "node 3", Nodes: []int32{id}, Since: since},
 		}}
 	}
-	kinds := func(found []admin.Finding) (out []string) {
+	kinds := func(found []adminapi.Finding) (out []string) {
 		for _, f := range found {
 			out = append(out, f.Kind)
 		}
 		return out
 	}
-	got := Merge([]*admin.Diagnosis{node(1), node(2), {}})
-	require.Equal(t, []string{admin.KindCutLink, admin.KindCutLink, admin.KindSlowDisk, admin.KindSlowDisk, admin.KindLeaderless}, kinds(got))
+	got := Merge([]*adminapi.Diagnosis{node(1), node(2), {}})
+	require.Equal(t, []string{adminapi.KindCutLink, adminapi.KindCutLink, adminapi.KindSlowDisk, adminapi.KindSlowDisk, adminapi.KindLeaderless}, kinds(got))
 	for _, i := range []int{0, 1, 4} {
 		require.Equal(t, []int32{1, 2}, got[i].Nodes)
 		require.Equal(t, noon.Add(-2*time.Second), got[i].Since)
 	}
 	require.Equal(t, []int32{2}, got[2].Nodes)
 	require.Equal(t, []int32{1}, got[3].Nodes)
-	got = Merge([]*admin.Diagnosis{node(1), node(2), {Findings: []admin.Finding{{Kind: admin.KindSilentNode, Subject: "node 3"}}}})
-	require.Equal(t, []string{admin.KindSilentNode, admin.KindCutLink, admin.KindSlowDisk, admin.KindSlowDisk, admin.KindLeaderless}, kinds(got), "that node 3 is not reached says no more")
+	got = Merge([]*adminapi.Diagnosis{node(1), node(2), {Findings: []adminapi.Finding{{Kind: adminapi.KindSilentNode, Subject: "node 3"}}}})
+	require.Equal(t, []string{adminapi.KindSilentNode, adminapi.KindCutLink, adminapi.KindSlowDisk, adminapi.KindSlowDisk, adminapi.KindLeaderless}, kinds(got), "that node 3 is not reached says no more")
 	require.NotNil(t, Merge(nil), "JSON has an empty list")
 }
 
 // Goal: a node that is away is one finding, however many shards have a replica there and
 // however many nodes notice; shards without a majority are one more.
 func TestOneCauseIsOneFinding(t *testing.T) {
-	look := func(f Facts) []admin.Finding {
+	look := func(f Facts) []adminapi.Finding {
 		var r Record
 		f.Now = noon
 		r.Examine(&f)
@@ -224,12 +224,12 @@ func TestOneCauseIsOneFinding(t *testing.T) {
 	one := Facts{Node: 1, Unreached: []Peer{{ID: 3, Name: "c"}}, Shards: shards(8, 3)}
 	found := look(one)
 	require.Len(t, found, 1)
-	require.Equal(t, admin.KindCutLink, found[0].Kind)
+	require.Equal(t, adminapi.KindCutLink, found[0].Kind)
 	require.Len(t, found[0].Shards, 8)
 	two := Facts{Node: 2, Unreached: []Peer{{ID: 3, Name: "c"}}}
-	all := Merge([]*admin.Diagnosis{{Findings: found}, {Findings: look(two)}, {Findings: []admin.Finding{Silence(3, "c", "connection refused")}}})
+	all := Merge([]*adminapi.Diagnosis{{Findings: found}, {Findings: look(two)}, {Findings: []adminapi.Finding{Silence(3, "c", "connection refused")}}})
 	require.Len(t, all, 1)
-	require.Equal(t, admin.KindSilentNode, all[0].Kind)
+	require.Equal(t, adminapi.KindSilentNode, all[0].Kind)
 	require.Len(t, all[0].Shards, 8)
 	require.Equal(t, noon, all[0].Since)
 

@@ -8,9 +8,9 @@ import (
 
 	"chronik/actors/runtime"
 	"chronik/actors/serve/conn"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/actors/shards/retention"
 	"chronik/cluster/groupfsm"
+	"chronik/protocol/adminapi"
 )
 
 // Facts are what a node knows about itself at one moment.
@@ -70,7 +70,7 @@ type Credits struct {
 // Shard is one of the cluster's. What only its leader knows is there if that is
 // this node.
 type Shard struct {
-	admin.Shard
+	adminapi.Shard
 	Leaderless string   // says that there is no leader, else empty
 	Lost       bool     // it has none because a majority of its voters is away
 	Away       []int32  // its voters that are away, if it has no leader
@@ -94,7 +94,7 @@ type Transaction struct {
 	Producer   int64  // of one that hangs
 	Offset     int64  // where that begins
 	Since      time.Time
-	Partitions []admin.TopicPartitions
+	Partitions []adminapi.TopicPartitions
 }
 
 // Disk is how fast the write-ahead log's disk is, and if there is room on it.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 // A node that is away shows in each shard that has a replica there, on every node that leads
@@ -14,10 +14,10 @@ import (
 
 // fold puts what comes from a node that is away into the finding about that node, and makes
 // one finding of all shards that have no leader for want of the same nodes.
-func fold(all []admin.Finding) []admin.Finding {
-	out := make([]admin.Finding, 0, len(all))
+func fold(all []adminapi.Finding) []adminapi.Finding {
+	out := make([]adminapi.Finding, 0, len(all))
 	about := make(map[string]int) // findings about nodes, by subject
-	for _, kind := range []string{admin.KindSilentNode, admin.KindCutLink} {
+	for _, kind := range []string{adminapi.KindSilentNode, adminapi.KindCutLink} {
 		for i := range all {
 			f := &all[i]
 			if f.Kind != kind {
@@ -34,9 +34,9 @@ func fold(all []admin.Finding) []admin.Finding {
 	for i := range all {
 		f := &all[i]
 		switch f.Kind {
-		case admin.KindSilentNode, admin.KindCutLink:
+		case adminapi.KindSilentNode, adminapi.KindCutLink:
 			continue
-		case admin.KindUnderReplicated:
+		case adminapi.KindUnderReplicated:
 			explained := len(f.Missing) > 0
 			for _, n := range f.Missing {
 				_, known := about[nodeSubject(n)]
@@ -48,8 +48,8 @@ func fold(all []admin.Finding) []admin.Finding {
 				}
 				continue
 			}
-		case admin.KindLeaderless:
-			if at := slices.IndexFunc(out, func(o admin.Finding) bool { return sameLoss(&o, f) }); at >= 0 {
+		case adminapi.KindLeaderless:
+			if at := slices.IndexFunc(out, func(o adminapi.Finding) bool { return sameLoss(&o, f) }); at >= 0 {
 				absorb(&out[at], f)
 				nameShards(&out[at])
 				continue
@@ -61,9 +61,9 @@ func fold(all []admin.Finding) []admin.Finding {
 }
 
 // Silence is the finding that a node does not tell how it is.
-func Silence(id int32, name, why string) admin.Finding {
-	return admin.Finding{
-		Kind: admin.KindSilentNode, Subject: nodeSubject(id), Nodes: []int32{}, Topics: []admin.TopicPartitions{}, Groups: []string{},
+func Silence(id int32, name, why string) adminapi.Finding {
+	return adminapi.Finding{
+		Kind: adminapi.KindSilentNode, Subject: nodeSubject(id), Nodes: []int32{}, Topics: []adminapi.TopicPartitions{}, Groups: []string{},
 		Problem: fmt.Sprintf("node %d (%s) does not tell how it is: %s", id, name, why),
 		Advice:  SilenceAdvice,
 	}
@@ -75,12 +75,12 @@ const SilenceAdvice = "see if it runs, and what its log says; one that is gone f
 func nodeSubject(id int32) string { return fmt.Sprintf("node %d", id) }
 
 // sameLoss tells if shards have no leader because the same nodes are away.
-func sameLoss(a, b *admin.Finding) bool {
+func sameLoss(a, b *adminapi.Finding) bool {
 	return a.Kind == b.Kind && len(a.Missing) > 0 && slices.Equal(a.Missing, b.Missing)
 }
 
 // nameShards says of several shards what was said of the first one.
-func nameShards(f *admin.Finding) {
+func nameShards(f *adminapi.Finding) {
 	f.Shard, f.Subject = 0, "shards without "+nodesText(f.Missing)
 	f.Problem = fmt.Sprintf("%d shards have no leader: %s away, and with that the majority of their voters", len(f.Shards), areAway(f.Missing))
 }
@@ -97,7 +97,7 @@ func areAway(ids []int32) string {
 }
 
 // absorb has a finding tell whom another one hurts, which has the same cause.
-func absorb(f, other *admin.Finding) {
+func absorb(f, other *adminapi.Finding) {
 	f.Nodes = union(f.Nodes, other.Nodes, cmp.Compare[int32])
 	if f.Shards = union(shardsOf(f), shardsOf(other), cmp.Compare[uint64]); len(f.Shards) == 1 && f.Shards[0] == f.Shard {
 		f.Shards = nil
@@ -105,7 +105,7 @@ func absorb(f, other *admin.Finding) {
 	f.Groups = union(f.Groups, other.Groups, strings.Compare)
 	topics := slices.Clone(f.Topics)
 	for _, t := range other.Topics {
-		i, known := slices.BinarySearchFunc(topics, t, func(a, b admin.TopicPartitions) int { return cmp.Compare(a.Topic, b.Topic) })
+		i, known := slices.BinarySearchFunc(topics, t, func(a, b adminapi.TopicPartitions) int { return cmp.Compare(a.Topic, b.Topic) })
 		if !known {
 			topics = slices.Insert(topics, i, t)
 			continue
@@ -118,7 +118,7 @@ func absorb(f, other *admin.Finding) {
 	}
 }
 
-func shardsOf(f *admin.Finding) []uint64 {
+func shardsOf(f *adminapi.Finding) []uint64 {
 	if f.Shard != 0 && len(f.Shards) == 0 {
 		return []uint64{f.Shard}
 	}

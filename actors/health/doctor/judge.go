@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"chronik/actors/runtime"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/groupfsm"
 	"chronik/protocol"
+	"chronik/protocol/adminapi"
 )
 
 // symptom is a finding once it has been seen for as long as lasts says.
 type symptom struct {
-	admin.Finding
+	adminapi.Finding
 	lasts time.Duration
 	// state sets a symptom apart from an earlier one of the same subject: with
 	// another state it is a new one.
@@ -45,8 +45,8 @@ func judge(f *Facts) []symptom {
 
 // judgeLink names a node alone if it may be down. Who asks all nodes finds that out.
 func judgeLink(self int32, p Peer) symptom {
-	s := symptom{lasts: linkFor, Finding: admin.Finding{
-		Kind: admin.KindCutLink, Subject: fmt.Sprintf("node %d", p.ID),
+	s := symptom{lasts: linkFor, Finding: adminapi.Finding{
+		Kind: adminapi.KindCutLink, Subject: fmt.Sprintf("node %d", p.ID),
 		Problem: fmt.Sprintf("node %d does not reach node %d (%s): that one is down, or the network between them fails", self, p.ID, p.Name),
 		Advice:  "see if it runs, and if the raft addresses of both can be reached from the other's machine",
 	}}
@@ -60,10 +60,10 @@ func judgeLink(self int32, p Peer) symptom {
 }
 
 func judgeActor(now time.Time, a *Actor) symptom {
-	s := symptom{Finding: admin.Finding{Kind: admin.KindStuckActor, Subject: a.Name, Since: now.Add(-a.Waited)}}
+	s := symptom{Finding: adminapi.Finding{Kind: adminapi.KindStuckActor, Subject: a.Name, Since: now.Add(-a.Waited)}}
 	duty := s.place()
 	if a.Waited < StuckAfter {
-		s.Kind, s.lasts, s.Since = admin.KindHotMailbox, hotFor, time.Time{}
+		s.Kind, s.lasts, s.Since = adminapi.KindHotMailbox, hotFor, time.Time{}
 		s.Problem = fmt.Sprintf("actor %s%s gets more than it can handle: messages wait for longer than %v", a.Name, duty, HotAfter)
 		s.Advice = "look at the load of the node's processors and at who sends so much; move partitions or leaders to other nodes ('chronik cluster rebalance')"
 		return s
@@ -111,17 +111,17 @@ func (s *symptom) place() string {
 	return ""
 }
 
-func topicOf(topic, index string) []admin.TopicPartitions {
+func topicOf(topic, index string) []adminapi.TopicPartitions {
 	n, err := strconv.ParseInt(index, 10, 32)
 	if err != nil {
 		return nil
 	}
-	return []admin.TopicPartitions{{Topic: topic, Partitions: []int32{int32(n)}}}
+	return []adminapi.TopicPartitions{{Topic: topic, Partitions: []int32{int32(n)}}}
 }
 
 func judgeShard(f *Facts, sh *Shard) (out []symptom) {
 	add := func(kind, problem, advice string, lasts time.Duration) *symptom {
-		out = append(out, symptom{lasts: lasts, Finding: admin.Finding{
+		out = append(out, symptom{lasts: lasts, Finding: adminapi.Finding{
 			Kind: kind, Subject: fmt.Sprintf("shard %d", sh.ID), Shard: sh.ID, Problem: problem, Advice: advice,
 		}})
 		return &out[len(out)-1]
@@ -131,20 +131,20 @@ func judgeShard(f *Facts, sh *Shard) (out []symptom) {
 		if sh.Lost {
 			advice = "start the nodes again that are away; " + f.WithoutThem
 		}
-		s := add(admin.KindLeaderless, sh.Leaderless, advice, leaderlessFor)
+		s := add(adminapi.KindLeaderless, sh.Leaderless, advice, leaderlessFor)
 		if sh.Lost {
 			s.Missing = sh.Away
 		}
 	}
 	for _, fault := range sh.Faults {
-		add(admin.KindDamaged, fault, "the nodes' logs name the files; 'chronik cluster status' shows when they are whole again", 0).state = fault
+		add(adminapi.KindDamaged, fault, "the nodes' logs name the files; 'chronik cluster status' shows when they are whole again", 0).state = fault
 	}
 	if sh.Waited >= AppendAfter {
-		add(admin.KindLostAppend, fmt.Sprintf("what was appended to shard %d gets no outcome", sh.ID),
+		add(adminapi.KindLostAppend, fmt.Sprintf("what was appended to shard %d gets no outcome", sh.ID),
 			"look at the other findings, at the disk, and at the links to the shard's other replicas", 0).Since = f.Now.Add(-sh.Waited)
 	}
 	if problem, advice, away := replicas(sh); problem != "" {
-		add(admin.KindUnderReplicated, problem, advice, replicasFor).Missing = away
+		add(adminapi.KindUnderReplicated, problem, advice, replicasFor).Missing = away
 	}
 	return out
 }
@@ -187,7 +187,7 @@ func replicas(sh *Shard) (problem, advice string, away []int32) {
 }
 
 func judgeGroup(g *Group) (out []symptom) {
-	group := admin.Finding{Kind: admin.KindStalledGroup, Subject: g.Group, Groups: []string{g.Group}}
+	group := adminapi.Finding{Kind: adminapi.KindStalledGroup, Subject: g.Group, Groups: []string{g.Group}}
 	if g.State != groupfsm.Stable {
 		group.Problem = fmt.Sprintf("group %s rebalances and does not come to an end: its members get nothing", g.Group)
 		group.Advice = "look for members that do not come back to poll, or that come and go ('chronik group describe')"
@@ -205,7 +205,7 @@ func judgeGroup(g *Group) (out []symptom) {
 }
 
 func judgeTransaction(t *Transaction) symptom {
-	s := symptom{Finding: admin.Finding{Kind: admin.KindHangingTxn, Subject: t.ID, Since: t.Since, Topics: t.Partitions}}
+	s := symptom{Finding: adminapi.Finding{Kind: adminapi.KindHangingTxn, Subject: t.ID, Since: t.Since, Topics: t.Partitions}}
 	first := &t.Partitions[0]
 	place := fmt.Sprintf("%s-%d", first.Topic, first.Partitions[0])
 	if t.ID != "" {
@@ -239,8 +239,8 @@ func judgeRequests(f *Facts) (out []symptom) {
 				continue
 			}
 		}
-		out = append(out, symptom{Finding: admin.Finding{
-			Kind: admin.KindLostRequest, Subject: r.Client.String(), Since: r.Since,
+		out = append(out, symptom{Finding: adminapi.Finding{
+			Kind: adminapi.KindLostRequest, Subject: r.Client.String(), Since: r.Since,
 			Problem: fmt.Sprintf("client %s (%q) waits for the answer to %v", r.Client, r.ClientID, r.API),
 			Advice:  "look at the other findings; if there are none, an answer was lost: restart the client, and report this",
 		}})
@@ -253,8 +253,8 @@ func judgeCredits(f *Facts) []symptom {
 	if lost <= 0 {
 		return nil
 	}
-	return []symptom{{lasts: leakFor, Finding: admin.Finding{
-		Kind: admin.KindCreditLeak, Subject: "requests",
+	return []symptom{{lasts: leakFor, Finding: adminapi.Finding{
+		Kind: adminapi.KindCreditLeak, Subject: "requests",
 		Problem: "credits for requests are held and no request is in flight that has them: clients will wait when they run out",
 		Advice:  "restart the node before that, and report this with its log",
 	}}}
@@ -262,8 +262,8 @@ func judgeCredits(f *Facts) []symptom {
 
 func judgeDisk(f *Facts) []symptom {
 	if f.Disk.Full {
-		return append(judgeSpeed(f), symptom{Finding: admin.Finding{
-			Kind: admin.KindFullDisk, Subject: "data directory",
+		return append(judgeSpeed(f), symptom{Finding: adminapi.Finding{
+			Kind: adminapi.KindFullDisk, Subject: "data directory",
 			Problem: "the node's disk is nearly full: it refuses all records for the partitions that it leads",
 			Advice:  "make room: delete or trim topics, or shorten their retention, or give the disk more space; writing goes on by itself then",
 		}})
@@ -272,8 +272,8 @@ func judgeDisk(f *Facts) []symptom {
 }
 
 func judgeSpeed(f *Facts) []symptom {
-	s := symptom{lasts: slowFor, Finding: admin.Finding{
-		Kind: admin.KindSlowDisk, Subject: "write-ahead log",
+	s := symptom{lasts: slowFor, Finding: adminapi.Finding{
+		Kind: adminapi.KindSlowDisk, Subject: "write-ahead log",
 		Problem: fmt.Sprintf("the disk of the write-ahead log is slow: an fsync takes longer than %v", FsyncLimit),
 		Advice:  "look at who else uses the disk, and at its health; all appends to the node's shards wait for it",
 	}}

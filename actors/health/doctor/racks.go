@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"
+	"chronik/protocol/adminapi"
 )
 
 // Racks describes how the shards depend on racks.
@@ -23,8 +23,8 @@ func RacksOf(image *metafsm.Image) Racks {
 // judgeRacks reports the shards that would lose their quorum with one rack, a finding for each rack.
 func judgeRacks(r Racks) (out []symptom) {
 	for _, risk := range r.Risks {
-		f := admin.Finding{
-			Kind: admin.KindRackQuorum, Subject: "rack " + risk.Rack, Shards: risk.Shards,
+		f := adminapi.Finding{
+			Kind: adminapi.KindRackQuorum, Subject: "rack " + risk.Rack, Shards: risk.Shards,
 			Problem: fmt.Sprintf("%s would lose quorum if rack %s failed", shardsText(risk.Shards), risk.Rack),
 			Advice: "run 'chronik cluster rebalance'; if this remains, the other racks have too few usable nodes " +
 				"for the replication factor: start, undrain or add nodes there, and rebalance again",

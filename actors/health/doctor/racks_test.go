@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/metafsm/metatest"
+	"chronik/protocol/adminapi"
 )
 
 // Goal: a rack that holds a quorum is reported once for the cluster, with advice that fits the number
@@ -38,14 +38,14 @@ func TestRackThatHoldsAQuorumIsFound(t *testing.T) {
 		facts := &Facts{Now: noon, Racks: RacksOf(m.Image())}
 		require.Empty(t, r.Examine(facts), "it has not lasted")
 		facts.Now = noon.Add(racksFor)
-		node := &admin.Diagnosis{Findings: r.Examine(facts)}
-		found := Merge([]*admin.Diagnosis{node, node})
+		node := &adminapi.Diagnosis{Findings: r.Examine(facts)}
+		found := Merge([]*adminapi.Diagnosis{node, node})
 		if c.advice == "" {
 			require.Empty(t, found, c.racks)
 			continue
 		}
 		require.Len(t, found, 1, c.racks)
-		require.Equal(t, admin.KindRackQuorum, found[0].Kind)
+		require.Equal(t, adminapi.KindRackQuorum, found[0].Kind)
 		require.Equal(t, "shards 1 (metadata), 2 would lose quorum if rack a failed", found[0].Problem)
 		require.Contains(t, found[0].Advice, c.advice)
 	}

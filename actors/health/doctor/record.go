@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 // Record remembers since when a node's symptoms are seen. The zero value is that of
@@ -18,9 +18,9 @@ type symptomID struct{ kind, subject, state string }
 
 // Examine returns what is wrong, causes first: symptoms that have lasted long
 // enough. It is to be called about every second.
-func (r *Record) Examine(f *Facts) []admin.Finding {
+func (r *Record) Examine(f *Facts) []adminapi.Finding {
 	seen := make(map[symptomID]time.Time)
-	found := []admin.Finding{}
+	found := []adminapi.Finding{}
 	for _, s := range judge(f) {
 		id := symptomID{s.Kind, s.Subject, s.state}
 		first, before := r.since[id]
@@ -44,16 +44,16 @@ func (r *Record) Examine(f *Facts) []admin.Finding {
 
 // order has causes before what they lead to.
 var order = []string{
-	admin.KindSilentNode, admin.KindMisconfigured, admin.KindCutLink, admin.KindFullDisk, admin.KindSlowDisk, admin.KindStuckActor, admin.KindDamaged, admin.KindWrongClock, admin.KindLeaderless,
-	admin.KindLostAppend, admin.KindLostRequest, admin.KindCreditLeak, admin.KindUnderReplicated, admin.KindRackQuorum, admin.KindHotMailbox, admin.KindHangingTxn, admin.KindStuckCompaction, admin.KindStalledGroup, admin.KindCertificate,
-	admin.KindInsecure,
+	adminapi.KindSilentNode, adminapi.KindMisconfigured, adminapi.KindCutLink, adminapi.KindFullDisk, adminapi.KindSlowDisk, adminapi.KindStuckActor, adminapi.KindDamaged, adminapi.KindWrongClock, adminapi.KindLeaderless,
+	adminapi.KindLostAppend, adminapi.KindLostRequest, adminapi.KindCreditLeak, adminapi.KindUnderReplicated, adminapi.KindRackQuorum, adminapi.KindHotMailbox, adminapi.KindHangingTxn, adminapi.KindStuckCompaction, adminapi.KindStalledGroup, adminapi.KindCertificate,
+	adminapi.KindInsecure,
 }
 
 // Kinds returns the kinds of findings that a node itself can have, causes first.
 func Kinds() []string { return order[1:] } // a silent node is found by others
 
-func sortFindings(f []admin.Finding) {
-	slices.SortStableFunc(f, func(a, b admin.Finding) int {
+func sortFindings(f []adminapi.Finding) {
+	slices.SortStableFunc(f, func(a, b adminapi.Finding) int {
 		return cmp.Or(
 			cmp.Compare(slices.Index(order, a.Kind), slices.Index(order, b.Kind)),
 			a.Since.Compare(b.Since), cmp.Compare(a.Subject, b.Subject),
@@ -62,15 +62,15 @@ func sortFindings(f []admin.Finding) {
 }
 
 // clusterWide are the kinds of findings that several nodes report about the same subject.
-var clusterWide = []string{admin.KindMisconfigured, admin.KindLeaderless, admin.KindCutLink, admin.KindRackQuorum, admin.KindInsecure}
+var clusterWide = []string{adminapi.KindMisconfigured, adminapi.KindLeaderless, adminapi.KindCutLink, adminapi.KindRackQuorum, adminapi.KindInsecure}
 
 // Merge returns the findings of several nodes, causes first. What several nodes find of a
 // shard without a leader or of a link is told once, and so is a node that is away.
-func Merge(all []*admin.Diagnosis) []admin.Finding {
-	out := []admin.Finding{}
+func Merge(all []*adminapi.Diagnosis) []adminapi.Finding {
+	out := []adminapi.Finding{}
 	for _, d := range all {
 		for _, f := range d.Findings {
-			i := slices.IndexFunc(out, func(o admin.Finding) bool {
+			i := slices.IndexFunc(out, func(o adminapi.Finding) bool {
 				return slices.Contains(clusterWide, f.Kind) && o.Kind == f.Kind && o.Subject == f.Subject
 			})
 			if i < 0 {

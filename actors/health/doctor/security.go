@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"slices"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 // Weakness is a security problem of a node or of its cluster. It is reported immediately, as a
-// finding of kind [admin.KindInsecure].
+// finding of kind [adminapi.KindInsecure].
 type Weakness struct {
 	// Subject identifies the weakness. Findings of several nodes with the same subject are merged,
 	// so Problem and Advice must be true for each of those nodes.
@@ -19,7 +19,7 @@ type Weakness struct {
 
 func judgeSecurity(f *Facts) (out []symptom) {
 	for _, w := range f.Weaknesses {
-		out = append(out, symptom{Finding: admin.Finding{Kind: admin.KindInsecure, Subject: w.Subject, Problem: w.Problem, Advice: w.Advice}})
+		out = append(out, symptom{Finding: adminapi.Finding{Kind: adminapi.KindInsecure, Subject: w.Subject, Problem: w.Problem, Advice: w.Advice}})
 	}
 	for _, finding := range disagreements(f.Members) {
 		out = append(out, symptom{Finding: finding, lasts: conflictFor})
@@ -63,7 +63,7 @@ func ProtectionOf(on map[Safeguard]bool) Protection {
 }
 
 // disagreements returns a finding for each safeguard that only some members have.
-func disagreements(members []Member) (out []admin.Finding) {
+func disagreements(members []Member) (out []adminapi.Finding) {
 	for s, name := range safeguardNames {
 		var with, without []int32
 		for _, m := range members {
@@ -76,8 +76,8 @@ func disagreements(members []Member) (out []admin.Finding) {
 			}
 		}
 		if len(with) > 0 && len(without) > 0 {
-			out = append(out, admin.Finding{
-				Kind: admin.KindInsecure, Subject: name,
+			out = append(out, adminapi.Finding{
+				Kind: adminapi.KindInsecure, Subject: name,
 				Problem: fmt.Sprintf("the nodes disagree on %s: it is on at %s and off at %s", name, nodesNamed(with), nodesNamed(without)),
 				Advice:  "restart " + nodesNamed(without) + " with the security settings of the others: the weakest node decides what a client can do",
 			})

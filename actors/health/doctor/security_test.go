@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 func TestNodesThatDisagreeOnSecurity(t *testing.T) {
@@ -21,16 +21,16 @@ func TestNodesThatDisagreeOnSecurity(t *testing.T) {
 
 func TestWeaknessOfSeveralNodesIsOneFinding(t *testing.T) {
 	t.Parallel()
-	var all []*admin.Diagnosis
+	var all []*adminapi.Diagnosis
 	for node := range int32(2) {
 		found := new(Record).Examine(&Facts{Now: noon, Weaknesses: []Weakness{{Subject: "gossip"}}})
 		require.Len(t, found, 1)
 		found[0].Nodes = []int32{node}
-		all = append(all, &admin.Diagnosis{Findings: found})
+		all = append(all, &adminapi.Diagnosis{Findings: found})
 	}
 	merged := Merge(all)
 	require.Len(t, merged, 1)
-	require.Equal(t, admin.KindInsecure, merged[0].Kind)
+	require.Equal(t, adminapi.KindInsecure, merged[0].Kind)
 	require.Equal(t, []int32{0, 1}, merged[0].Nodes)
 }
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 // Member holds the settings of a running member that must not conflict with those of others.
@@ -38,8 +38,8 @@ func judgeSettings(f *Facts) (out []symptom) {
 		out = append(out, symptom{Finding: c, lasts: conflictFor})
 	}
 	if problem := f.Memory.Exceeded(); problem != "" {
-		out = append(out, symptom{Finding: admin.Finding{
-			Kind: admin.KindMisconfigured, Subject: fmt.Sprintf("memory of node %d", f.Node), Problem: problem,
+		out = append(out, symptom{Finding: adminapi.Finding{
+			Kind: adminapi.KindMisconfigured, Subject: fmt.Sprintf("memory of node %d", f.Node), Problem: problem,
 			Advice: "set --memory to at most three quarters of the limit and restart the node, or raise the limit",
 		}})
 	}
@@ -48,7 +48,7 @@ func judgeSettings(f *Facts) (out []symptom) {
 
 // Conflicts returns a finding for each address or name that several members share, and one if
 // their cluster names differ.
-func Conflicts(members []Member) (out []admin.Finding) {
+func Conflicts(members []Member) (out []adminapi.Finding) {
 	addrs, names, clusters := owners{}, owners{}, owners{}
 	for _, m := range members {
 		for _, addr := range m.Addrs {
@@ -58,7 +58,7 @@ func Conflicts(members []Member) (out []admin.Finding) {
 		clusters.add(m.ClusterName, m.ID)
 	}
 	add := func(subject, problem, advice string) {
-		out = append(out, admin.Finding{Kind: admin.KindMisconfigured, Subject: subject, Problem: problem, Advice: advice})
+		out = append(out, adminapi.Finding{Kind: adminapi.KindMisconfigured, Subject: subject, Problem: problem, Advice: advice})
 	}
 	for _, addr := range addrs.sorted() {
 		if ids := addrs[addr]; len(ids) > 1 {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 func TestConflictingSettingsAreFound(t *testing.T) {
@@ -35,7 +35,7 @@ func TestConflictingSettingsAreFound(t *testing.T) {
 func TestSettingsFindingsAreMerged(t *testing.T) {
 	t.Parallel()
 	members := []Member{{ID: 1, Name: "a"}, {ID: 2, Name: "a"}}
-	var all []*admin.Diagnosis
+	var all []*adminapi.Diagnosis
 	for _, m := range members {
 		var r Record
 		f := &Facts{Now: time.Unix(1, 0), Node: m.ID, Members: members, Memory: Memory{Budget: 2 << 30, Limit: 1 << 30}}
@@ -43,7 +43,7 @@ func TestSettingsFindingsAreMerged(t *testing.T) {
 		require.Len(t, first, 1, "a conflict must last")
 		require.Contains(t, first[0].Problem, "2048 MiB is above the 1024 MiB")
 		f.Now = f.Now.Add(conflictFor)
-		all = append(all, &admin.Diagnosis{Findings: r.Examine(f)})
+		all = append(all, &adminapi.Diagnosis{Findings: r.Examine(f)})
 	}
 	var subjects []string
 	for _, f := range Merge(all) {

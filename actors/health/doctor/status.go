@@ -5,14 +5,14 @@ import (
 	"slices"
 	"strings"
 
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"
 	"chronik/cluster/raft"
+	"chronik/protocol/adminapi"
 )
 
 // Problems says what is wrong with a cluster now, the worst first. Findings tell of what lasts.
-func Problems(c *admin.Cluster, image *metafsm.Image) []string {
+func Problems(c *adminapi.Cluster, image *metafsm.Image) []string {
 	var none, bad, away, few, behind []string
 	unreached, there := make(map[int32]bool), make(map[int32]bool)
 	for i := range c.Nodes {
@@ -77,7 +77,7 @@ func changes(n int) string {
 
 // Leaderless says how many voters are there of a shard without a leader. lost tells that
 // they are no majority.
-func Leaderless(s *admin.Shard, isThere func(node int32) bool) (sentence string, lost bool) {
+func Leaderless(s *adminapi.Shard, isThere func(node int32) bool) (sentence string, lost bool) {
 	voters, live := 0, 0
 	for _, r := range s.Replicas {
 		if r.Role == "non-voter" {
@@ -96,7 +96,7 @@ func Leaderless(s *admin.Shard, isThere func(node int32) bool) (sentence string,
 }
 
 // Offline says which replicas of a shard cannot serve what they should.
-func Offline(s *admin.Shard) (out []string) {
+func Offline(s *adminapi.Shard) (out []string) {
 	whole := 0
 	for _, r := range s.Replicas {
 		if r.Damaged == 0 && !r.Diverged {
@@ -132,7 +132,7 @@ func Partitions(n int) string {
 
 // members says which of a shard's members are missing, behind, coming or going.
 // What is unreached is said of the node.
-func members(s *admin.Shard, image *metafsm.Image, unreached map[int32]bool) (few, behind []string) {
+func members(s *adminapi.Shard, image *metafsm.Image, unreached map[int32]bool) (few, behind []string) {
 	voters := 0
 	for _, r := range s.Replicas {
 		if r.Role == "voter" {
@@ -159,9 +159,11 @@ func members(s *admin.Shard, image *metafsm.Image, unreached map[int32]bool) (fe
 }
 
 // isBehind tells if a replica that is not in sync gets what it lacks; else it does not answer.
-func isBehind(r *admin.Replica) bool { return r.LagEntries != nil && *r.LagEntries > raft.LevelWithin }
+func isBehind(r *adminapi.Replica) bool {
+	return r.LagEntries != nil && *r.LagEntries > raft.LevelWithin
+}
 
-func lag(r *admin.Replica) string {
+func lag(r *adminapi.Replica) string {
 	if f := r.Fill; f != nil && f.ETASeconds != nil {
 		return fmt.Sprintf(": %d of about %d MB are there, %.0f s left", f.BytesDone/1e6, f.BytesTotal/1e6, *f.ETASeconds)
 	}

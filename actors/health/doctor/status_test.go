@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/metafsm/metatest"
+	"chronik/protocol/adminapi"
 )
 
 // Goal: what is wrong is said in words, the worst first, and nothing is said of a
@@ -21,15 +21,15 @@ func TestProblemsInWords(t *testing.T) {
 		apply(&metafsm.RegisterBroker{Name: fmt.Sprintf("n%d", i+1), BootEpoch: 1, MaxLevel: metafsm.MaxLevel})
 	}
 	apply(&metafsm.CreateShard{ID: 2, ShardKind: metafsm.Data, Nodes: []int32{1, 2, 3}})
-	replica := func(node int32, role string, lag uint64, inSync bool) admin.Replica {
-		return admin.Replica{Node: node, Role: role, LagEntries: &lag, InSync: &inSync}
+	replica := func(node int32, role string, lag uint64, inSync bool) adminapi.Replica {
+		return adminapi.Replica{Node: node, Role: role, LagEntries: &lag, InSync: &inSync}
 	}
-	c := &admin.Cluster{
+	c := &adminapi.Cluster{
 		Node:  1,
-		Nodes: []admin.Node{{ID: 1, Name: "n1", LinkUp: true, BootEpoch: 1}, {ID: 2, Name: "n2", LinkUp: true, BootEpoch: 1}, {ID: 3, Name: "n3", LinkUp: true, BootEpoch: 1}},
-		Shards: []admin.Shard{{
+		Nodes: []adminapi.Node{{ID: 1, Name: "n1", LinkUp: true, BootEpoch: 1}, {ID: 2, Name: "n2", LinkUp: true, BootEpoch: 1}, {ID: 3, Name: "n3", LinkUp: true, BootEpoch: 1}},
+		Shards: []adminapi.Shard{{
 			ID: 2, Kind: "data", Factor: 3, Leader: 1, Partitions: 4,
-			Replicas: []admin.Replica{replica(1, "voter", 0, true), replica(2, "voter", 3, true), replica(3, "voter", 0, true)},
+			Replicas: []adminapi.Replica{replica(1, "voter", 0, true), replica(2, "voter", 3, true), replica(3, "voter", 0, true)},
 		}},
 	}
 	require.Empty(t, Problems(c, m.Image()))
@@ -41,9 +41,9 @@ func TestProblemsInWords(t *testing.T) {
 	c.Nodes[1].LinkUp, c.Nodes[2].Fenced = false, true
 	c.Shards[0].Replicas[0] = replica(1, "voter", 256, false)
 	c.Shards[0].Replicas[1] = replica(2, "voter", 999, false)
-	c.Shards = append(c.Shards, admin.Shard{
+	c.Shards = append(c.Shards, adminapi.Shard{
 		ID: 3, Kind: "data", Factor: 3, Leader: -1, Partitions: 1,
-		Replicas: []admin.Replica{{Node: 3, Role: "voter"}, {Node: 1, Role: "leaving"}, {Node: 2, Role: "non-voter"}},
+		Replicas: []adminapi.Replica{{Node: 3, Role: "voter"}, {Node: 1, Role: "leaving"}, {Node: 2, Role: "non-voter"}},
 	})
 	require.Equal(t, []string{
 		"shard 3 (data, 1 partitions) has no leader: 1 of its 2 voters are there, which is no majority",
@@ -58,7 +58,7 @@ func TestProblemsInWords(t *testing.T) {
 	got := Problems(c, m.Image())
 	require.Contains(t, got, "shard 2: the replica on node 2 is behind, 999 entries are missing")
 	require.Contains(t, got, "shard 3: the replica on node 2 is being filled")
-	c.Shards[1].Replicas[2].Fill = &admin.Fill{BytesDone: 300e6, BytesTotal: 1200e6, ETASeconds: new(30.)}
+	c.Shards[1].Replicas[2].Fill = &adminapi.Fill{BytesDone: 300e6, BytesTotal: 1200e6, ETASeconds: new(30.)}
 	require.Contains(t, Problems(c, m.Image()), "shard 3: the replica on node 2 is being filled: 300 of about 1200 MB are there, 30 s left")
 	c.Nodes = c.Nodes[:2]
 	require.Contains(t, Problems(c, m.Image()), "a cluster of two nodes tolerates the loss of none: a majority of two is both")
@@ -92,9 +92,9 @@ func TestNodeWithFewerReplicasIsNamed(t *testing.T) {
 		first := int32(i)
 		apply(&metafsm.CreateShard{ID: uint64(i + 2), ShardKind: metafsm.Data, Nodes: []int32{first + 1, (first+1)%3 + 1, (first+2)%3 + 1}})
 	}
-	require.Empty(t, Problems(&admin.Cluster{}, m.Image()))
+	require.Empty(t, Problems(&adminapi.Cluster{}, m.Image()))
 	join(4)
 	require.Equal(t, []string{
 		"node 4 has fewer replicas than others: 'chronik cluster rebalance' gives it its share",
-	}, Problems(&admin.Cluster{}, m.Image()))
+	}, Problems(&adminapi.Cluster{}, m.Image()))
 }

@@ -9,11 +9,11 @@ import (
 
 	"chronik/actors/node/core"
 	"chronik/actors/peers/discovery"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/actors/shards/progress"
 	"chronik/cluster/gossip"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"
+	"chronik/protocol/adminapi"
 )
 
 const (
@@ -30,7 +30,7 @@ var errNoMetadataLeader = errors.New("cannot tell whether the node can be stoppe
 // The leader's in-sync flag does not prove that: it tolerates a lag of hundreds of entries and a
 // follower that failed a moment ago. So progress is sampled at least twice, and a follower counts
 // only if it has responded since the first sample and holds all that the leader held then.
-func CanStop(ctx context.Context, n *core.Node, q admin.StopQuery) (*admin.StopCheck, error) {
+func CanStop(ctx context.Context, n *core.Node, q adminapi.StopQuery) (*adminapi.StopCheck, error) {
 	if _, err := n.Served(); err != nil {
 		return nil, err
 	}
@@ -91,8 +91,8 @@ type stopFacts struct {
 }
 
 // judge checks every shard that has a replica on the node.
-func (f *stopFacts) judge() *admin.StopCheck {
-	out := &admin.StopCheck{Node: f.node, Reasons: []string{}, Warnings: []string{}}
+func (f *stopFacts) judge() *adminapi.StopCheck {
+	out := &adminapi.StopCheck{Node: f.node, Reasons: []string{}, Warnings: []string{}}
 	var single, unknown, short []uint64
 	var lacking []int32
 	for _, s := range f.image.Shards() {

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"chronik/actors/node/core"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/actors/shards/progress"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"
+	"chronik/protocol/adminapi"
 )
 
 // methodLeave tells a node that it is removed from the cluster: it stops.
@@ -35,7 +35,7 @@ func Handle(n *core.Node) {
 // Step takes the next steps of a change. It may run on any node and on several
 // at once: each step is a metadata command that is refused where it does not fit
 // any more, and what is next is found out anew each time.
-func Step(ctx context.Context, n *core.Node, c admin.Change) (*admin.Progress, error) {
+func Step(ctx context.Context, n *core.Node, c adminapi.Change) (*adminapi.Progress, error) {
 	if _, err := n.Served(); err != nil {
 		return nil, err
 	}
@@ -45,22 +45,22 @@ func Step(ctx context.Context, n *core.Node, c admin.Change) (*admin.Progress, e
 	if err != nil {
 		return nil, err
 	}
-	x := &changing{n: n, image: image, out: &admin.Progress{Steps: []string{}, Waiting: []string{}}}
+	x := &changing{n: n, image: image, out: &adminapi.Progress{Steps: []string{}, Waiting: []string{}}}
 	switch c.Action {
-	case admin.ActionTransfer:
+	case adminapi.ActionTransfer:
 		err = x.transferLeader(ctx, c.Shard, c.Node)
-	case admin.ActionDrain:
+	case adminapi.ActionDrain:
 		err = x.drain(ctx, c.Node)
-	case admin.ActionUndrain:
+	case adminapi.ActionUndrain:
 		err = x.undrain(ctx, c.Node)
-	case admin.ActionRemove:
+	case adminapi.ActionRemove:
 		err = x.remove(ctx, c.Node, c.Force)
-	case admin.ActionUpgrade:
+	case adminapi.ActionUpgrade:
 		err = x.upgrade(ctx, c.DryRun)
-	case admin.ActionRebalance:
+	case adminapi.ActionRebalance:
 		err = x.rebalance(ctx, c.DryRun)
 	default:
-		err = admin.Refuse("there is no change %q", c.Action)
+		err = adminapi.Refuse("there is no change %q", c.Action)
 	}
 	if err != nil {
 		return nil, err
@@ -72,7 +72,7 @@ func Step(ctx context.Context, n *core.Node, c admin.Change) (*admin.Progress, e
 // Remove takes the next steps to remove a node that is away, by metadata that are present, and
 // returns them in words.
 func Remove(ctx context.Context, n *core.Node, image *metafsm.Image, name string) ([]string, error) {
-	x := &changing{n: n, image: image, out: &admin.Progress{}}
+	x := &changing{n: n, image: image, out: &adminapi.Progress{}}
 	err := x.remove(ctx, name, false)
 	return x.out.Steps, err
 }
@@ -92,7 +92,7 @@ func Prefer(ctx context.Context, n *core.Node, image *metafsm.Image) error {
 type changing struct {
 	n     *core.Node
 	image *metafsm.Image
-	out   *admin.Progress
+	out   *adminapi.Progress
 }
 
 func (x *changing) step(format string, a ...any) {
@@ -126,12 +126,12 @@ func (x *changing) broker(node string) (*metafsm.Broker, error) {
 	if named := x.called(node); len(named) == 1 {
 		return named[0], nil
 	} else if len(named) > 1 {
-		return nil, admin.Refuse("nodes %d and %d are both called %s: name one by its id", named[0].ID, named[1].ID, node)
+		return nil, adminapi.Refuse("nodes %d and %d are both called %s: name one by its id", named[0].ID, named[1].ID, node)
 	}
 	if node == "" {
-		return nil, admin.Refuse("no node is named")
+		return nil, adminapi.Refuse("no node is named")
 	}
-	return nil, admin.Refuse("there is no node %s in the cluster", node)
+	return nil, adminapi.Refuse("there is no node %s in the cluster", node)
 }
 
 // propose proposes a command and refuses what the machine refuses.
@@ -143,7 +143,7 @@ func (x *changing) propose(ctx context.Context, cmd metafsm.Command) error {
 	case res.Stale:
 		return errors.New("the cluster's metadata changed meanwhile; try again")
 	case res.Code != 0:
-		return admin.Refuse("%s", res.Message)
+		return adminapi.Refuse("%s", res.Message)
 	}
 	return nil
 }
@@ -153,7 +153,7 @@ func (x *changing) propose(ctx context.Context, cmd metafsm.Command) error {
 func (x *changing) transferLeader(ctx context.Context, shardID uint64, node string) error {
 	s := x.image.Shard(shardID)
 	if s == nil {
-		return admin.Refuse("there is no shard %d", shardID)
+		return adminapi.Refuse("there is no shard %d", shardID)
 	}
 	to, err := x.broker(node)
 	if err != nil {
@@ -162,17 +162,17 @@ func (x *changing) transferLeader(ctx context.Context, shardID uint64, node stri
 	r, member := s.Replica(to.ID)
 	switch {
 	case !member:
-		return admin.Refuse("node %d has no replica of shard %d", to.ID, s.ID)
+		return adminapi.Refuse("node %d has no replica of shard %d", to.ID, s.ID)
 	case r.Role != metafsm.Voter:
-		return admin.Refuse("the replica of shard %d on node %d does not vote", s.ID, to.ID)
+		return adminapi.Refuse("the replica of shard %d on node %d does not vote", s.ID, to.ID)
 	case to.Fenced:
-		return admin.Refuse("node %d is away", to.ID)
+		return adminapi.Refuse("node %d is away", to.ID)
 	case x.n.IsOffline(s.ID, to.ID):
-		return admin.Refuse("the replica of shard %d on node %d cannot serve all of it and must not lead", s.ID, to.ID)
+		return adminapi.Refuse("the replica of shard %d on node %d cannot serve all of it and must not lead", s.ID, to.ID)
 	}
 	if p, err := x.ask(ctx, s.ID); err == nil {
 		if rp, ok := p.Replica(r.ReplicaID); ok && !rp.InSync {
-			return admin.Refuse("the replica of shard %d on node %d is behind and cannot lead yet", s.ID, to.ID)
+			return adminapi.Refuse("the replica of shard %d on node %d is behind and cannot lead yet", s.ID, to.ID)
 		}
 	}
 	if s.Kind != metafsm.Meta && s.Replicas[0] != r {
@@ -214,10 +214,10 @@ func (x *changing) drain(ctx context.Context, node string) error {
 		return err
 	}
 	if n.Fenced {
-		return admin.Refuse("node %d is away: nothing can be taken from it; 'chronik cluster remove %d' gives it up", n.ID, n.ID)
+		return adminapi.Refuse("node %d is away: nothing can be taken from it; 'chronik cluster remove %d' gives it up", n.ID, n.ID)
 	}
 	if e := placement.Evacuate(x.image, n.ID, false, true, x.n.Placement()); e.Refused != "" {
-		return admin.Refuse("%s", e.Refused)
+		return adminapi.Refuse("%s", e.Refused)
 	}
 	if !n.Cordoned {
 		if err := x.propose(ctx, &metafsm.CordonBroker{ID: n.ID, Cordoned: true}); err != nil {
@@ -254,7 +254,7 @@ func (x *changing) undrain(ctx context.Context, node string) error {
 func (x *changing) evacuate(ctx context.Context, n *metafsm.Broker, metadata, replace bool) (done bool, err error) {
 	e := placement.Evacuate(x.image, n.ID, metadata, replace, x.n.Placement())
 	if e.Refused != "" {
-		return false, admin.Refuse("%s", e.Refused)
+		return false, adminapi.Refuse("%s", e.Refused)
 	}
 	for i, cmd := range e.Commands {
 		if err := x.propose(ctx, cmd); err != nil {
@@ -296,7 +296,7 @@ func (x *changing) remove(ctx context.Context, node string, force bool) error {
 	}
 	if !n.Fenced {
 		if !force {
-			return admin.Refuse("node %d is running, or was until a moment ago: stop it first, or use --force", n.ID)
+			return adminapi.Refuse("node %d is running, or was until a moment ago: stop it first, or use --force", n.ID)
 		}
 		return x.dismiss(ctx, n)
 	}
@@ -328,13 +328,13 @@ func (x *changing) removedAlready(node string, unknown error) error {
 // Once it counts as away it is removed like any other.
 func (x *changing) dismiss(ctx context.Context, n *metafsm.Broker) error {
 	if n.ID == x.n.ID() {
-		return admin.Refuse("node %d cannot remove itself: ask another node", n.ID)
+		return adminapi.Refuse("node %d cannot remove itself: ask another node", n.ID)
 	}
 	if e := placement.Evacuate(x.image, n.ID, true, false, x.n.Placement()); e.Refused != "" {
-		return admin.Refuse("%s", e.Refused)
+		return adminapi.Refuse("%s", e.Refused)
 	}
 	done, err := x.evacuate(ctx, n, false, true)
-	if _, refused := errors.AsType[*admin.Refusal](err); refused {
+	if _, refused := errors.AsType[*adminapi.Refusal](err); refused {
 		done, err = true, nil // nobody can take the rest over, and without it there is a majority
 	}
 	if err != nil || !done {

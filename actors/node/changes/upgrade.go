@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/metafsm"
+	"chronik/protocol/adminapi"
 )
 
 // CommonLevel returns the highest level that all registered nodes support, those
@@ -46,7 +46,7 @@ func (x *changing) upgrade(ctx context.Context, dryRun bool) error {
 		x.step("the cluster goes from level %d to %d", from, to)
 		return nil
 	case len(old) < len(x.image.Brokers()):
-		return admin.Refuse("the cluster stays at level %d: node %s supports no more; run a newer program there first", from, strings.Join(old, ", "))
+		return adminapi.Refuse("the cluster stays at level %d: node %s supports no more; run a newer program there first", from, strings.Join(old, ", "))
 	}
 	behind := 0
 	for _, s := range x.image.Shards() {

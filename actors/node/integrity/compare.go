@@ -11,9 +11,9 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"chronik/actors/node/core"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/actors/shards/repair"
 	"chronik/cluster/metafsm"
+	"chronik/protocol/adminapi"
 	"chronik/protocol/batch"
 	"chronik/wal/partlog"
 )
@@ -109,36 +109,36 @@ func sumInto(resp *sumsResponse, v *partlog.View, req *sumsRequest) error {
 }
 
 // Topics lists the topics with their numbers of partitions.
-func (k *Keeper) Topics(context.Context) ([]admin.Topic, error) {
+func (k *Keeper) Topics(context.Context) ([]adminapi.Topic, error) {
 	image, err := k.Served()
 	if err != nil {
 		return nil, err
 	}
-	out := []admin.Topic{}
+	out := []adminapi.Topic{}
 	for t := range image.Topics() {
-		out = append(out, admin.Topic{Name: t.Name, Partitions: len(t.Partitions)})
+		out = append(out, adminapi.Topic{Name: t.Name, Partitions: len(t.Partitions)})
 	}
-	slices.SortFunc(out, func(a, b admin.Topic) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b adminapi.Topic) int { return cmp.Compare(a.Name, b.Name) })
 	return out, nil
 }
 
 // Compare compares what the replicas of a partition hold, up to the smallest end
 // that is applied on all of them.
-func (k *Keeper) Compare(ctx context.Context, q admin.CompareQuery) (*admin.Comparison, error) {
+func (k *Keeper) Compare(ctx context.Context, q adminapi.CompareQuery) (*adminapi.Comparison, error) {
 	image, err := k.Served()
 	if err != nil {
 		return nil, err
 	}
 	t := image.Topic(q.Topic)
 	if t == nil || q.Partition < 0 || int(q.Partition) >= len(t.Partitions) {
-		return nil, admin.Refuse("there is no partition %d of topic %q", q.Partition, q.Topic)
+		return nil, adminapi.Refuse("there is no partition %d of topic %q", q.Partition, q.Topic)
 	}
 	s := image.Shard(t.Partitions[q.Partition].Shard)
 	if s == nil {
 		return nil, errors.New("the partition has no shard yet")
 	}
-	c := &comparing{ask: k.askSums, all: k.Each, shard: s.ID, partition: t.Partitions[q.Partition].ID, out: &admin.Comparison{
-		Topic: t.Name, Partition: q.Partition, Replicas: []admin.ComparedReplica{}, Differences: []admin.Difference{},
+	c := &comparing{ask: k.askSums, all: k.Each, shard: s.ID, partition: t.Partitions[q.Partition].ID, out: &adminapi.Comparison{
+		Topic: t.Name, Partition: q.Partition, Replicas: []adminapi.ComparedReplica{}, Differences: []adminapi.Difference{},
 	}}
 	var nodes []*metafsm.Broker
 	for _, r := range s.Replicas {
@@ -174,7 +174,7 @@ type comparing struct {
 	shard     uint64
 	partition uint64
 	nodes     []*metafsm.Broker // that take part
-	out       *admin.Comparison
+	out       *adminapi.Comparison
 }
 
 // each asks all nodes given at the same time.
@@ -187,11 +187,11 @@ func (c *comparing) each(ctx context.Context, nodes []*metafsm.Broker, req sumsR
 
 // bounds finds out who takes part and what can be compared. Below the clean end
 // of any replica the others may have records that it has compacted away.
-func (c *comparing) bounds(ctx context.Context, q admin.CompareQuery, nodes []*metafsm.Broker) {
+func (c *comparing) bounds(ctx context.Context, q adminapi.CompareQuery, nodes []*metafsm.Broker) {
 	resps, errs := c.each(ctx, nodes, sumsRequest{})
 	from, end := q.From, int64(-1)
 	for i, n := range nodes {
-		r := admin.ComparedReplica{Node: n.ID}
+		r := adminapi.ComparedReplica{Node: n.ID}
 		if errs[i] != nil {
 			r.Error = errs[i].Error()
 		} else {
@@ -258,8 +258,8 @@ func (c *comparing) step(ctx context.Context) bool {
 
 // difference describes a run of offsets. Who differs is who is not with most of
 // the others; if nobody is, all do.
-func difference(from, to int64, sums map[uint64][]int32, problems map[int32]string) admin.Difference {
-	d := admin.Difference{From: from, To: to, Nodes: []int32{}, Problems: []string{}}
+func difference(from, to int64, sums map[uint64][]int32, problems map[int32]string) adminapi.Difference {
+	d := adminapi.Difference{From: from, To: to, Nodes: []int32{}, Problems: []string{}}
 	most, tie := 0, false
 	for _, nodes := range sums {
 		switch {

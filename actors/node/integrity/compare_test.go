@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/metafsm"
+	"chronik/protocol/adminapi"
 	"chronik/protocol/batch"
 	"chronik/wal/partlog"
 	"chronik/wal/vfs"
@@ -49,20 +49,20 @@ func TestFilledFromACompactedReplicaIsNoDifference(t *testing.T) {
 	thin, err := filter.Retain(threeRecords(t, "b"), batch.NoHorizon, func(r *batch.Record) bool { return r.Offset == 2 })
 	require.NoError(t, err)
 	filler := batch.AppendFiller(nil, 0, 2, 0)
-	damage := admin.Difference{From: 0, To: 6, Nodes: []int32{3}, Problems: []string{"node 3: damaged"}}
+	damage := adminapi.Difference{From: 0, To: 6, Nodes: []int32{3}, Problems: []string{"node 3: damaged"}}
 	for name, c := range map[string]struct {
 		filled *partlog.View
 		nodes  []*metafsm.Broker
-		want   []admin.Difference
+		want   []adminapi.Difference
 	}{
-		"equal behind": {replicaOf(t, filler, thin, threeRecords(t, "c")), []*metafsm.Broker{{ID: 1}, {ID: 2}}, []admin.Difference{}},
+		"equal behind": {replicaOf(t, filler, thin, threeRecords(t, "c")), []*metafsm.Broker{{ID: 1}, {ID: 2}}, []adminapi.Difference{}},
 		"different behind": {
 			replicaOf(t, filler, thin, threeRecords(t, "x")),
 			[]*metafsm.Broker{{ID: 1}, {ID: 2}},
-			[]admin.Difference{{From: 6, To: 9, Nodes: []int32{1, 2}, Problems: []string{}}},
+			[]adminapi.Difference{{From: 6, To: 9, Nodes: []int32{1, 2}, Problems: []string{}}},
 		},
-		"all compacted":   {replicaOf(t, batch.AppendFiller(nil, 0, 8, 0)), []*metafsm.Broker{{ID: 1}, {ID: 2}}, []admin.Difference{}},
-		"another damaged": {replicaOf(t, filler, thin, threeRecords(t, "c")), []*metafsm.Broker{{ID: 1}, {ID: 2}, {ID: 3}}, []admin.Difference{damage}},
+		"all compacted":   {replicaOf(t, batch.AppendFiller(nil, 0, 8, 0)), []*metafsm.Broker{{ID: 1}, {ID: 2}}, []adminapi.Difference{}},
+		"another damaged": {replicaOf(t, filler, thin, threeRecords(t, "c")), []*metafsm.Broker{{ID: 1}, {ID: 2}, {ID: 3}}, []adminapi.Difference{damage}},
 	} {
 		views := map[int32]*partlog.View{1: whole, 2: c.filled, 3: whole}
 		compared := &comparing{
@@ -71,7 +71,7 @@ func TestFilledFromACompactedReplicaIsNoDifference(t *testing.T) {
 					do(i)
 				}
 			},
-			out: &admin.Comparison{Differences: []admin.Difference{}},
+			out: &adminapi.Comparison{Differences: []adminapi.Difference{}},
 			ask: func(_ context.Context, n *metafsm.Broker, req sumsRequest) (*sumsResponse, error) {
 				resp, err := sumsOf(views[n.ID], &req)
 				if n.ID == 3 && req.To > 0 && req.From < 3 {
@@ -80,7 +80,7 @@ func TestFilledFromACompactedReplicaIsNoDifference(t *testing.T) {
 				return resp, err
 			},
 		}
-		compared.bounds(t.Context(), admin.CompareQuery{}, c.nodes)
+		compared.bounds(t.Context(), adminapi.CompareQuery{}, c.nodes)
 		for compared.out.To < compared.out.End {
 			require.True(t, compared.step(t.Context()), name)
 		}

@@ -10,12 +10,12 @@ import (
 
 	"chronik/actors/health/doctor"
 	"chronik/actors/serve/handlers"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/metafsm"
+	"chronik/protocol/adminapi"
 )
 
 // Diagnosis answers who asks what is wrong.
-func (x *Examiner) Diagnosis() (*admin.Diagnosis, error) {
+func (x *Examiner) Diagnosis() (*adminapi.Diagnosis, error) {
 	last := x.last.Load()
 	switch {
 	case last == nil || !x.Ready.Load():
@@ -24,11 +24,11 @@ func (x *Examiner) Diagnosis() (*admin.Diagnosis, error) {
 		return nil, fmt.Errorf("the node does not get on with examining itself since %s: restart it", last.at.Format(time.TimeOnly))
 	}
 	image := x.Image.Load()
-	d := &admin.Diagnosis{Node: x.ID(), Name: x.Name, Peers: x.peers(image), Findings: []admin.Finding{}}
+	d := &adminapi.Diagnosis{Node: x.ID(), Name: x.Name, Peers: x.peers(image), Findings: []adminapi.Finding{}}
 	for _, f := range last.findings {
 		f.Nodes = []int32{d.Node}
 		x.addHurt(image, &f)
-		if f.Kind == admin.KindStuckActor {
+		if f.Kind == adminapi.KindStuckActor {
 			f.Actor = x.actorState(f.Subject)
 		}
 		d.Findings = append(d.Findings, f)
@@ -37,21 +37,21 @@ func (x *Examiner) Diagnosis() (*admin.Diagnosis, error) {
 }
 
 // peers returns the other nodes.
-func (x *Examiner) peers(image *metafsm.Image) []admin.Peer {
-	out, view := []admin.Peer{}, x.Peers.View()
+func (x *Examiner) peers(image *metafsm.Image) []adminapi.Peer {
+	out, view := []adminapi.Peer{}, x.Peers.View()
 	for _, broker := range image.Brokers() {
 		if broker.ID == x.ID() {
 			continue
 		}
 		e, _ := view.Find(broker.Name)
-		out = append(out, admin.Peer{ID: broker.ID, Name: broker.Name, AdminAddr: e.AdminAddr})
+		out = append(out, adminapi.Peer{ID: broker.ID, Name: broker.Name, AdminAddr: e.AdminAddr})
 	}
 	return out
 }
 
 // addHurt names the topics of a finding's shard, and the groups that have their
 // coordinator in what it names.
-func (x *Examiner) addHurt(image *metafsm.Image, f *admin.Finding) {
+func (x *Examiner) addHurt(image *metafsm.Image, f *adminapi.Finding) {
 	f.Topics, f.Groups = slices.Clone(f.Topics), slices.Clone(f.Groups)
 	if shards := slices.DeleteFunc(append([]uint64{f.Shard}, f.Shards...), func(id uint64) bool { return image.Shard(id) == nil }); len(shards) > 0 {
 		f.Topics = topicsOf(image, shards)
@@ -70,7 +70,7 @@ func (x *Examiner) addHurt(image *metafsm.Image, f *admin.Finding) {
 	}
 	f.Topics, f.Groups = f.Topics[:min(len(f.Topics), hurtMax)], f.Groups[:min(len(f.Groups), hurtMax)]
 	if f.Topics == nil {
-		f.Topics = []admin.TopicPartitions{}
+		f.Topics = []adminapi.TopicPartitions{}
 	}
 	if f.Groups == nil {
 		f.Groups = []string{}
@@ -78,7 +78,7 @@ func (x *Examiner) addHurt(image *metafsm.Image, f *admin.Finding) {
 }
 
 // topicsOf returns the partitions that shards carry, by topic.
-func topicsOf(image *metafsm.Image, shards []uint64) []admin.TopicPartitions {
+func topicsOf(image *metafsm.Image, shards []uint64) []adminapi.TopicPartitions {
 	byTopic := make(map[string][]int32)
 	for _, shard := range shards {
 		for id := range image.Shard(shard).Partitions() {
@@ -87,23 +87,23 @@ func topicsOf(image *metafsm.Image, shards []uint64) []admin.TopicPartitions {
 			}
 		}
 	}
-	out := make([]admin.TopicPartitions, 0, len(byTopic))
+	out := make([]adminapi.TopicPartitions, 0, len(byTopic))
 	for _, name := range slices.Sorted(maps.Keys(byTopic)) {
 		slices.Sort(byTopic[name])
-		out = append(out, admin.TopicPartitions{Topic: name, Partitions: byTopic[name]})
+		out = append(out, adminapi.TopicPartitions{Topic: name, Partitions: byTopic[name]})
 	}
 	return out
 }
 
 // actorState looks into an actor, if it still does not get on.
-func (x *Examiner) actorState(name string) *admin.ActorState {
+func (x *Examiner) actorState(name string) *adminapi.ActorState {
 	for _, a := range x.System.Backlogs(doctor.HotAfter) {
 		if a.Ref.Name() != name {
 			continue
 		}
-		out := &admin.ActorState{Depth: a.Depth, Messages: []admin.MailboxMessage{}}
+		out := &adminapi.ActorState{Depth: a.Depth, Messages: []adminapi.MailboxMessage{}}
 		for _, w := range a.Inspect() {
-			out.Messages = append(out.Messages, admin.MailboxMessage{Type: w.Type, Count: w.Count, WaitedSeconds: w.Waited.Seconds()})
+			out.Messages = append(out.Messages, adminapi.MailboxMessage{Type: w.Type, Count: w.Count, WaitedSeconds: w.Waited.Seconds()})
 		}
 		out.Stack = string(a.Stack)
 		return out

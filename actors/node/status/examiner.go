@@ -11,9 +11,9 @@ import (
 
 	"chronik/actors/health/doctor"
 	"chronik/actors/node/core"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/groupfsm"
 	"chronik/cluster/metafsm"
+	"chronik/protocol/adminapi"
 )
 
 const (
@@ -121,7 +121,7 @@ func (x *Examiner) Announcement() []byte {
 
 type examination struct {
 	at       time.Time
-	findings []admin.Finding
+	findings []adminapi.Finding
 }
 
 // SetStandings is called on a coordinator's turn.
@@ -157,13 +157,13 @@ func (f *found) Collect(ch chan<- prometheus.Metric) {
 }
 
 // logFindings logs what is new and what is over.
-func (x *Examiner) logFindings(now []admin.Finding) {
-	var before []admin.Finding
+func (x *Examiner) logFindings(now []adminapi.Finding) {
+	var before []adminapi.Finding
 	if last := x.last.Load(); last != nil {
 		before = last.findings
 	}
-	in := func(all []admin.Finding, f *admin.Finding) bool {
-		return slices.ContainsFunc(all, func(o admin.Finding) bool {
+	in := func(all []adminapi.Finding, f *adminapi.Finding) bool {
+		return slices.ContainsFunc(all, func(o adminapi.Finding) bool {
 			return o.Kind == f.Kind && o.Subject == f.Subject && o.Problem == f.Problem
 		})
 	}

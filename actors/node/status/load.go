@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"chronik/actors/coordinators/groups"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/groupfsm"
 	"chronik/cluster/metafsm"
+	"chronik/protocol/adminapi"
 	"chronik/protocol/batch"
 	"chronik/wal/partlog"
 )
@@ -28,18 +28,18 @@ const (
 	agesMax = 10_000
 )
 
-// load knows what clients do here, see [admin.Load]. It looks only when somebody asks, so
+// load knows what clients do here, see [adminapi.Load]. It looks only when somebody asks, so
 // that it costs a node nothing that nobody watches.
 type load struct {
 	mu      sync.Mutex
 	looking chan struct{} // closed when the look under way is over; nil for none
-	last    admin.Load
+	last    adminapi.Load
 	topics  map[metafsm.TopicID]*topicLoad // owned by the look under way
 	times   map[place]int64                // likewise: timestamps of records that groups read next
 }
 
 type topicLoad struct {
-	admin.TopicLoad
+	adminapi.TopicLoad
 	since    time.Time // of the last rate
 	in, out  int64     // records at that time
 	lastSeen time.Time
@@ -52,7 +52,7 @@ type place struct {
 }
 
 // Load returns what clients do here. It does not wait longer than [loadPatience].
-func (x *Examiner) Load() admin.Load {
+func (x *Examiner) Load() adminapi.Load {
 	l := &x.load
 	l.mu.Lock()
 	looking := l.looking
@@ -74,26 +74,26 @@ func (x *Examiner) Load() admin.Load {
 	return l.last
 }
 
-func (x *Examiner) lookAtLoad() admin.Load {
+func (x *Examiner) lookAtLoad() adminapi.Load {
 	image := x.Image.Load()
 	if image == nil || !x.Ready.Load() {
-		return admin.Load{Topics: []admin.TopicLoad{}, Groups: []admin.GroupLag{}}
+		return adminapi.Load{Topics: []adminapi.TopicLoad{}, Groups: []adminapi.GroupLag{}}
 	}
-	return admin.Load{Topics: x.topicLoads(image, x.Work.Now()), Groups: x.groupLags(image), Txns: x.txnLoad()}
+	return adminapi.Load{Topics: x.topicLoads(image, x.Work.Now()), Groups: x.groupLags(image), Txns: x.txnLoad()}
 }
 
 // topicLoads adds up what went through the partitions that are hosted here since the last
 // look, by topic.
-func (x *Examiner) topicLoads(image *metafsm.Image, now time.Time) []admin.TopicLoad {
+func (x *Examiner) topicLoads(image *metafsm.Image, now time.Time) []adminapi.TopicLoad {
 	l := &x.load
 	if l.topics == nil {
 		l.topics = make(map[metafsm.TopicID]*topicLoad)
 	}
-	out := make([]admin.TopicLoad, 0, image.NumTopics())
+	out := make([]adminapi.TopicLoad, 0, image.NumTopics())
 	for t := range image.Topics() {
 		s := l.topics[t.ID]
 		if s == nil {
-			s = &topicLoad{TopicLoad: admin.TopicLoad{Topic: t.Name}, since: now}
+			s = &topicLoad{TopicLoad: adminapi.TopicLoad{Topic: t.Name}, since: now}
 			l.topics[t.ID] = s
 		}
 		s.lastSeen, s.Bytes, s.Partitions = now, 0, 0
@@ -151,8 +151,8 @@ func (x *Examiner) positions() (out []groupfsm.Position) {
 }
 
 // groupLags compares how far the groups have read with the ends of their partitions.
-func (x *Examiner) groupLags(image *metafsm.Image) []admin.GroupLag {
-	out := []admin.GroupLag{}
+func (x *Examiner) groupLags(image *metafsm.Image) []adminapi.GroupLag {
+	out := []adminapi.GroupLag{}
 	all := x.positions()
 	tails := x.tails(image, all)
 	now := x.Clock.Latest().UnixMilli()
@@ -164,7 +164,7 @@ func (x *Examiner) groupLags(image *metafsm.Image) []admin.GroupLag {
 				continue
 			}
 			if n := len(out); n == first || out[n-1].Topic != c.Topic {
-				out = append(out, admin.GroupLag{Group: g.Group, State: g.State.String(), Members: g.Members, Topic: c.Topic, LagSeconds: new(0.0)})
+				out = append(out, adminapi.GroupLag{Group: g.Group, State: g.State.String(), Members: g.Members, Topic: c.Topic, LagSeconds: new(0.0)})
 			}
 			lag := &out[len(out)-1]
 			lag.Lag += max(t.End-c.Offset, 0)
@@ -301,10 +301,10 @@ func most[T any](all []T, n int, order func(a, b T) int) ([]T, int) {
 	return all[:n], len(all) - n
 }
 
-func busier(a, b admin.TopicLoad) int {
+func busier(a, b adminapi.TopicLoad) int {
 	return cmp.Or(cmp.Compare(b.BytesIn+b.BytesOut, a.BytesIn+a.BytesOut), cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Topic, b.Topic))
 }
 
-func further(a, b admin.GroupLag) int {
+func further(a, b adminapi.GroupLag) int {
 	return cmp.Or(cmp.Compare(b.Lag, a.Lag), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic))
 }

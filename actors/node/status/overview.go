@@ -9,8 +9,8 @@ import (
 
 	"chronik/actors/health/doctor"
 	"chronik/actors/node/core"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/metafsm"
+	"chronik/protocol/adminapi"
 )
 
 const (
@@ -22,8 +22,8 @@ const (
 
 // outlook is a node's part of an overview, as JSON: it only ever gets new fields.
 type outlook struct {
-	Diagnosis *admin.Diagnosis `json:"diagnosis"`
-	Load      admin.Load       `json:"load"`
+	Diagnosis *adminapi.Diagnosis `json:"diagnosis"`
+	Load      adminapi.Load       `json:"load"`
 }
 
 func (x *Examiner) outlook() (*outlook, error) {
@@ -38,17 +38,17 @@ func (x *Examiner) outlook() (*outlook, error) {
 }
 
 // Overview shows the cluster at a glance. Who does not answer within a second is named.
-func (x *Examiner) Overview(ctx context.Context) (*admin.Overview, error) {
+func (x *Examiner) Overview(ctx context.Context) (*adminapi.Overview, error) {
 	own, err := x.outlook()
 	if err != nil {
 		return nil, err
 	}
-	out := &admin.Overview{Notes: []string{}}
+	out := &adminapi.Overview{Notes: []string{}}
 	all := []*outlook{own}
 	var mu sync.Mutex // guards both while the others are asked
 	asking, cancel := x.Work.Within(ctx, core.AnswerTimeout)
 	defer cancel()
-	silent, nodes := new(admin.Diagnosis), x.Image.Load().Brokers()
+	silent, nodes := new(adminapi.Diagnosis), x.Image.Load().Brokers()
 	x.Each("overview", len(nodes)+1, func(i int) {
 		if i == len(nodes) {
 			out.Cluster, err = x.Cluster(ctx)
@@ -73,8 +73,8 @@ func (x *Examiner) Overview(ctx context.Context) (*admin.Overview, error) {
 	if err != nil {
 		return nil, err
 	}
-	told := []*admin.Diagnosis{silent}
-	topics := make(map[string]*admin.TopicLoad)
+	told := []*adminapi.Diagnosis{silent}
+	topics := make(map[string]*adminapi.TopicLoad)
 	for _, o := range all {
 		told = append(told, o.Diagnosis)
 		out.Groups = append(out.Groups, o.Load.Groups...)
@@ -85,14 +85,14 @@ func (x *Examiner) Overview(ctx context.Context) (*admin.Overview, error) {
 		}
 	}
 	out.Findings = doctor.Merge(told)
-	out.Topics = make([]admin.TopicLoad, 0, len(topics))
+	out.Topics = make([]adminapi.TopicLoad, 0, len(topics))
 	for _, t := range topics {
 		out.Topics = append(out.Topics, *t)
 	}
 	return out, nil
 }
 
-func addLoad(all map[string]*admin.TopicLoad, t admin.TopicLoad) {
+func addLoad(all map[string]*adminapi.TopicLoad, t adminapi.TopicLoad) {
 	sum := all[t.Topic]
 	if sum == nil {
 		all[t.Topic] = &t

@@ -10,17 +10,17 @@ import (
 	"chronik/actors/node/changes"
 	"chronik/actors/node/core"
 	"chronik/actors/peers/discovery"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/actors/shards/mover"
 	"chronik/actors/shards/progress"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"
 	"chronik/cluster/raft"
+	"chronik/protocol/adminapi"
 )
 
 // Cluster describes the cluster. What only leaders know is asked of them;
 // who does not answer within a second is named in the notes.
-func (x *Examiner) Cluster(ctx context.Context) (*admin.Cluster, error) {
+func (x *Examiner) Cluster(ctx context.Context) (*adminapi.Cluster, error) {
 	image, err := x.Served()
 	if err != nil {
 		if s := x.Status(); s != "" {
@@ -29,11 +29,11 @@ func (x *Examiner) Cluster(ctx context.Context) (*admin.Cluster, error) {
 		return nil, err
 	}
 	known, notes := x.GatherProgress(ctx, image)
-	c := &admin.Cluster{
+	c := &adminapi.Cluster{
 		ClusterID: image.ClusterID(), Node: x.ID(), Controller: x.ControllerID(), MetadataVersion: image.Version(),
 		Level: image.Level(), UpgradeTo: changes.CommonLevel(image),
 		Topics: image.NumTopics(), Partitions: image.NumPartitions(),
-		Nodes: []admin.Node{}, Shards: []admin.Shard{}, Moves: []admin.Move{}, Problems: fullDisks(known.Full), Notes: notes,
+		Nodes: []adminapi.Node{}, Shards: []adminapi.Shard{}, Moves: []adminapi.Move{}, Problems: fullDisks(known.Full), Notes: notes,
 	}
 	for _, s := range image.Shards() {
 		p, told := known.Shards[s.ID]
@@ -64,13 +64,13 @@ func (x *Examiner) Cluster(ctx context.Context) (*admin.Cluster, error) {
 
 // addFills says of a shard's replicas how far the copies for them are, and by
 // their pace so far when they are there.
-func addFills(s *admin.Shard, fills map[raft.Stored]raft.SnapshotProgress, now time.Time) {
+func addFills(s *adminapi.Shard, fills map[raft.Stored]raft.SnapshotProgress, now time.Time) {
 	for i := range s.Replicas {
 		f, ok := fills[raft.Stored{ShardID: s.ID, ReplicaID: s.Replicas[i].Replica}]
 		if !ok {
 			continue
 		}
-		out := &admin.Fill{BytesDone: f.Bytes, BytesTotal: max(f.Total, f.Bytes)}
+		out := &adminapi.Fill{BytesDone: f.Bytes, BytesTotal: max(f.Total, f.Bytes)}
 		if took := now.Sub(f.Started).Seconds(); f.Total > 0 && f.Bytes > 0 && took > 0 {
 			out.ETASeconds = new(took * float64(out.BytesTotal-f.Bytes) / float64(f.Bytes))
 		}
@@ -78,8 +78,8 @@ func addFills(s *admin.Shard, fills map[raft.Stored]raft.SnapshotProgress, now t
 	}
 }
 
-func nodeStatus(broker *metafsm.Broker, e discovery.Entry, met bool) admin.Node {
-	n := admin.Node{
+func nodeStatus(broker *metafsm.Broker, e discovery.Entry, met bool) adminapi.Node {
+	n := adminapi.Node{
 		ID: broker.ID, Name: broker.Name, Label: core.LabelOf(broker), Rack: broker.Rack, Fenced: broker.Fenced, Cordoned: broker.Cordoned, MaxLevel: broker.MaxLevel, BootEpoch: broker.BootEpoch, Gossip: "unknown",
 	}
 	for _, l := range broker.Listeners {
@@ -95,7 +95,7 @@ func nodeStatus(broker *metafsm.Broker, e discovery.Entry, met bool) admin.Node 
 	return n
 }
 
-func countShards(shards []admin.Shard, n *admin.Node) {
+func countShards(shards []adminapi.Shard, n *adminapi.Node) {
 	for i := range shards {
 		s := &shards[i]
 		if s.Kind != metafsm.Meta.String() && s.Leader == n.ID {
@@ -112,10 +112,10 @@ func countShards(shards []admin.Shard, n *admin.Node) {
 	}
 }
 
-func (x *Examiner) shardStatus(image *metafsm.Image, s *metafsm.Shard, p progress.Shard, told bool) admin.Shard {
-	out := admin.Shard{
+func (x *Examiner) shardStatus(image *metafsm.Image, s *metafsm.Shard, p progress.Shard, told bool) adminapi.Shard {
+	out := adminapi.Shard{
 		ID: s.ID, Kind: s.Kind.String(), Level: s.Level, Factor: placement.WantedVoters(image, s, x.Placement()),
-		Leader: -1, Preferred: -1, Partitions: s.NumPartitions(), Replicas: []admin.Replica{}, Divided: []int32{},
+		Leader: -1, Preferred: -1, Partitions: s.NumPartitions(), Replicas: []adminapi.Replica{}, Divided: []int32{},
 	}
 	if s.Kind != metafsm.Meta {
 		out.Preferred = s.Replicas[0].NodeID
@@ -130,7 +130,7 @@ func (x *Examiner) shardStatus(image *metafsm.Image, s *metafsm.Shard, p progres
 		out.Leader = leader.ID
 	}
 	for _, r := range s.Replicas {
-		ar := admin.Replica{Node: r.NodeID, Replica: r.ReplicaID, Role: r.Role.Name()}
+		ar := adminapi.Replica{Node: r.NodeID, Replica: r.ReplicaID, Role: r.Role.Name()}
 		for _, row := range x.Leaders.OfflineOn(r.NodeID, s.ID) {
 			ar.Diverged = ar.Diverged || row.Partition == 0
 			ar.Damaged += min(int(row.Partition), 1)
@@ -147,8 +147,8 @@ func (x *Examiner) shardStatus(image *metafsm.Image, s *metafsm.Shard, p progres
 	return out
 }
 
-func moveStatus(image *metafsm.Image, m *metafsm.Move, known map[uint64]mover.Status) admin.Move {
-	out := admin.Move{Partition: m.Index, From: m.From, To: m.To, Phase: "pulling"}
+func moveStatus(image *metafsm.Image, m *metafsm.Move, known map[uint64]mover.Status) adminapi.Move {
+	out := adminapi.Move{Partition: m.Index, From: m.From, To: m.To, Phase: "pulling"}
 	if m.Phase == metafsm.MoveSealed {
 		out.Phase = "sealed"
 	}
@@ -173,7 +173,7 @@ func moveStatus(image *metafsm.Image, m *metafsm.Move, known map[uint64]mover.St
 
 // lostMajority says in a sentence which nodes are needed, how the rest can go on without them
 // and what that loses, empty if every shard has a majority. c is what this node sees.
-func (x *Examiner) lostMajority(c *admin.Cluster) string {
+func (x *Examiner) lostMajority(c *adminapi.Cluster) string {
 	there := make(map[int32]bool)
 	for i := range c.Nodes {
 		n := &c.Nodes[i]

@@ -11,8 +11,8 @@ import (
 
 	"chronik/actors/health/doctor"
 	"chronik/actors/node/core"
-	"chronik/actors/serve/httpapi/admin"
 	"chronik/cluster/txnfsm"
+	"chronik/protocol/adminapi"
 )
 
 // hangingInterval is how often the partitions are searched for transactions that hang.
@@ -77,9 +77,9 @@ func (w *txnWatch) standing() (sum txnfsm.Standing) {
 }
 
 // txnLoad returns what people see of the transactions that this node coordinates.
-func (x *Examiner) txnLoad() admin.TxnLoad {
+func (x *Examiner) txnLoad() adminapi.TxnLoad {
 	s := x.txns.standing()
-	l := admin.TxnLoad{Open: s.Open}
+	l := adminapi.TxnLoad{Open: s.Open}
 	if s.Open > 0 {
 		l.OldestSeconds = max(x.Clock.Latest().Sub(time.UnixMilli(s.SinceMs)).Seconds(), 0)
 	}
@@ -93,7 +93,7 @@ func (x *Examiner) txnFacts(now time.Time) (out []doctor.Transaction) {
 		t := doctor.Transaction{ID: s.ID, Commit: s.Commit, Since: time.UnixMilli(s.SinceMs)}
 		for _, tp := range s.Partitions {
 			if n := len(t.Partitions); n == 0 || t.Partitions[n-1].Topic != tp.Topic {
-				t.Partitions = append(t.Partitions, admin.TopicPartitions{Topic: tp.Topic})
+				t.Partitions = append(t.Partitions, adminapi.TopicPartitions{Topic: tp.Topic})
 			}
 			last := &t.Partitions[len(t.Partitions)-1]
 			last.Partitions = append(last.Partitions, tp.Partition)
@@ -131,7 +131,7 @@ func (x *Examiner) hanging() (out []doctor.Transaction) {
 			if open, ok := on.Data.OldestTxn(p.ID); ok && time.UnixMilli(open.TxnStartMs).Before(before) {
 				out = append(out, doctor.Transaction{
 					Producer: open.ID, Offset: open.TxnFirstOffset, Since: time.UnixMilli(open.TxnStartMs),
-					Partitions: []admin.TopicPartitions{{Topic: t.Name, Partitions: []int32{p.Index}}},
+					Partitions: []adminapi.TopicPartitions{{Topic: t.Name, Partitions: []int32{p.Index}}},
 				})
 			}
 		}

@@ -17,6 +17,7 @@ import (
 
 	"chronik/actors/serve/certs/certstest"
 	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 // Goal: a locked address tells nothing to who has no credentials or does not encrypt, apart from
@@ -28,8 +29,10 @@ func TestAccess(t *testing.T) {
 	var mu sync.Mutex
 	var told []string
 	plain := serve(t, admin.Options{
-		Cluster: func(context.Context) (*admin.Cluster, error) { return &admin.Cluster{ClusterID: "c"}, nil },
-		Change:  func(context.Context, admin.Change) (*admin.Progress, error) { return &admin.Progress{Done: true}, nil },
+		Cluster: func(context.Context) (*adminapi.Cluster, error) { return &adminapi.Cluster{ClusterID: "c"}, nil },
+		Change: func(context.Context, adminapi.Change) (*adminapi.Progress, error) {
+			return &adminapi.Progress{Done: true}, nil
+		},
 		Access: admin.Access{
 			TLS: &tls.Config{Certificates: []tls.Certificate{pair.TLS}, ClientCAs: ca.Pool(), ClientAuth: tls.VerifyClientCertIfGiven},
 			User: func(r *http.Request) (string, error) {

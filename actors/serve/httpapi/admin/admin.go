@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"chronik/protocol/adminapi"
 )
 
 // Options configure a [Server].
@@ -28,16 +30,16 @@ type Options struct {
 	Health   func() []string
 	Gatherer prometheus.Gatherer
 	// Cluster describes the cluster. An error is answered with status 503.
-	Cluster func(ctx context.Context) (*Cluster, error)
+	Cluster func(ctx context.Context) (*adminapi.Cluster, error)
 	// Change takes the next steps of a change.
-	Change func(ctx context.Context, c Change) (*Progress, error)
+	Change func(ctx context.Context, c adminapi.Change) (*adminapi.Progress, error)
 	// CanStop checks whether a node can be stopped. An error is answered with status
-	// 503, a [Refusal] with 409.
-	CanStop func(ctx context.Context, q StopQuery) (*StopCheck, error)
+	// 503, a [adminapi.Refusal] with 409.
+	CanStop func(ctx context.Context, q adminapi.StopQuery) (*adminapi.StopCheck, error)
 	// Invite creates an invitation with the given lifetime.
-	Invite func(life time.Duration) (*Invitation, error)
+	Invite func(life time.Duration) (*adminapi.Invitation, error)
 	// Rotation returns the progress of all nodes in replacing the bundle.
-	Rotation func(ctx context.Context) (*Rotation, error)
+	Rotation func(ctx context.Context) (*adminapi.Rotation, error)
 	// Policies shows and changes the access policy.
 	Policies Policies
 	// Chaos returns the fault injector, or why it is unavailable. If Chaos is nil,
@@ -45,14 +47,14 @@ type Options struct {
 	Chaos func() (Chaos, error)
 	// Diagnosis says what is wrong with the node and the shards that it leads. An
 	// error is answered with status 503.
-	Diagnosis func() (*Diagnosis, error)
+	Diagnosis func() (*adminapi.Diagnosis, error)
 	// Overview shows the cluster at a glance. An error is answered with status 503.
-	Overview func(ctx context.Context) (*Overview, error)
+	Overview func(ctx context.Context) (*adminapi.Overview, error)
 	// Topics lists the topics.
-	Topics func(ctx context.Context) ([]Topic, error)
+	Topics func(ctx context.Context) ([]adminapi.Topic, error)
 	// Compare compares the replicas of a partition, as far as that goes in one
 	// request.
-	Compare func(ctx context.Context, q CompareQuery) (*Comparison, error)
+	Compare func(ctx context.Context, q adminapi.CompareQuery) (*adminapi.Comparison, error)
 	// Names are the host names under which the node is asked, besides those that only it
 	// can have; see isOwnName. Requests under others are answered with status 403.
 	Names []string

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"mime"
 	"net/http"
+
+	"chronik/protocol/adminapi"
 )
 
 type api struct{ opts Options }
@@ -20,9 +22,9 @@ func (a api) cluster(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a api) change(w http.ResponseWriter, r *http.Request) {
-	c := Change{Action: r.PathValue("action")}
+	c := adminapi.Change{Action: r.PathValue("action")}
 	switch c.Action {
-	case ActionTransfer, ActionDrain, ActionUndrain, ActionRemove, ActionRebalance, ActionUpgrade:
+	case adminapi.ActionTransfer, adminapi.ActionDrain, adminapi.ActionUndrain, adminapi.ActionRemove, adminapi.ActionRebalance, adminapi.ActionUpgrade:
 	default:
 		answer(w, http.StatusNotFound, failure{fmt.Sprintf("there is no action %q", c.Action)})
 		return
@@ -60,7 +62,7 @@ type failure struct {
 
 func fail(w http.ResponseWriter, err error) {
 	status := http.StatusServiceUnavailable
-	if _, refused := errors.AsType[*Refusal](err); refused {
+	if _, refused := errors.AsType[*adminapi.Refusal](err); refused {
 		status = http.StatusConflict
 	}
 	answer(w, status, failure{err.Error()})

@@ -15,6 +15,7 @@ import (
 
 	"chronik/actors/serve/httpapi/admin"
 	"chronik/internal/tier"
+	"chronik/protocol/adminapi"
 )
 
 func serve(t *testing.T, opts admin.Options) string {
@@ -38,13 +39,13 @@ func serve(t *testing.T, opts admin.Options) string {
 // Goal: every request gets JSON with the status that tells what to do about it.
 // Method: a table of requests and of what the node says.
 func TestAPIAnswers(t *testing.T) {
-	var got admin.Change
+	var got adminapi.Change
 	var fail error
 	url := serve(t, admin.Options{
-		Cluster: func(context.Context) (*admin.Cluster, error) { return &admin.Cluster{ClusterID: "c"}, fail },
-		Change: func(_ context.Context, c admin.Change) (*admin.Progress, error) {
+		Cluster: func(context.Context) (*adminapi.Cluster, error) { return &adminapi.Cluster{ClusterID: "c"}, fail },
+		Change: func(_ context.Context, c adminapi.Change) (*adminapi.Progress, error) {
 			got = c
-			return &admin.Progress{Done: true, Steps: []string{"s"}, Waiting: []string{}}, fail
+			return &adminapi.Progress{Done: true, Steps: []string{"s"}, Waiting: []string{}}, fail
 		},
 	})
 	const jsonType = "application/json"
@@ -58,8 +59,8 @@ func TestAPIAnswers(t *testing.T) {
 		{"GET", "", "", "", errors.New("starting"), 503, `{"error":"starting"}`},
 		{"POST", "/drain", jsonType, `{"node":"4"}`, nil, 200, `{"done":true,"steps":["s"],"waiting":[]}`},
 		{"POST", "/drain", jsonType + "; charset=utf-8", `{"node":"4"}`, nil, 200, `"done":true`},
-		{"POST", "/drain", jsonType, `{"node":"4"}`, &admin.Refusal{Reason: "no"}, 409, `{"error":"no"}`},
-		{"POST", "/drain", jsonType, `{"node":"4"}`, fmt.Errorf("asked: %w", &admin.Refusal{Reason: "no"}), 409, `{"error":"asked: no"}`},
+		{"POST", "/drain", jsonType, `{"node":"4"}`, &adminapi.Refusal{Reason: "no"}, 409, `{"error":"no"}`},
+		{"POST", "/drain", jsonType, `{"node":"4"}`, fmt.Errorf("asked: %w", &adminapi.Refusal{Reason: "no"}), 409, `{"error":"asked: no"}`},
 		{"POST", "/drain", jsonType, `{"node":"4"}`, errors.New("later"), 503, `{"error":"later"}`},
 		{"POST", "/drain", "text/plain", `{"node":"4"}`, nil, 415, `must be application/json`},
 		{"POST", "/drain", "", `{"node":"4"}`, nil, 415, `must be application/json`},
@@ -81,17 +82,19 @@ func TestAPIAnswers(t *testing.T) {
 		require.Equal(t, c.status, resp.StatusCode, "%s %s %s: %s", c.method, c.path, c.body, raw)
 		require.Contains(t, string(raw), c.answer)
 	}
-	require.Equal(t, admin.Change{Action: "drain", Node: "4"}, got)
+	require.Equal(t, adminapi.Change{Action: "drain", Node: "4"}, got)
 }
 
 // Goal: a comparison that cannot be meant is refused before anything is read.
 func TestCompareQueries(t *testing.T) {
-	var got admin.CompareQuery
+	var got adminapi.CompareQuery
 	url := serve(t, admin.Options{
-		Topics: func(context.Context) ([]admin.Topic, error) { return []admin.Topic{{Name: "t", Partitions: 3}}, nil },
-		Compare: func(_ context.Context, q admin.CompareQuery) (*admin.Comparison, error) {
+		Topics: func(context.Context) ([]adminapi.Topic, error) {
+			return []adminapi.Topic{{Name: "t", Partitions: 3}}, nil
+		},
+		Compare: func(_ context.Context, q adminapi.CompareQuery) (*adminapi.Comparison, error) {
 			got = q
-			return &admin.Comparison{Topic: q.Topic}, nil
+			return &adminapi.Comparison{Topic: q.Topic}, nil
 		},
 	})
 	for path, want := range map[string]string{
@@ -112,5 +115,5 @@ func TestCompareQueries(t *testing.T) {
 		require.Contains(t, string(raw), want)
 		require.Equal(t, strings.Contains(string(raw), "error"), resp.StatusCode == http.StatusBadRequest)
 	}
-	require.Equal(t, admin.CompareQuery{Topic: "t", Partition: 2, From: 3, To: 9}, got)
+	require.Equal(t, adminapi.CompareQuery{Topic: "t", Partition: 2, From: 3, To: 9}, got)
 }

@@ -7,6 +7,8 @@ import (
 	"strconv"
 
 	"chronik/actors/chaos"
+
+	"chronik/protocol/adminapi"
 )
 
 // Chaos injects faults into the node. [chaos.Client] implements it.
@@ -24,11 +26,6 @@ type Chaos interface {
 // ErrChaosForbidden results in status 403.
 var ErrChaosForbidden = errors.New("this node does not let itself be broken: start it with --chaos to allow fault injection")
 
-// Cleared is the response to DELETE /api/v1/chaos/faults.
-type Cleared struct {
-	Cleared int `json:"cleared"` // faults that were active
-}
-
 func chaosStatus(w http.ResponseWriter, r *http.Request, c Chaos) {
 	status, hidden := c.Status(), hiddenFrom(r)
 	status.Active, status.Ended = hidden.faults(status.Active), hidden.faults(status.Ended)
@@ -37,7 +34,7 @@ func chaosStatus(w http.ResponseWriter, r *http.Request, c Chaos) {
 
 func clearFaults(w http.ResponseWriter, r *http.Request, c Chaos) {
 	n, err := c.ClearAll(r.Context())
-	answerChaos(w, Cleared{n}, err)
+	answerChaos(w, adminapi.Cleared{Cleared: n}, err)
 }
 
 func clearFault(w http.ResponseWriter, r *http.Request, c Chaos) {
@@ -46,7 +43,7 @@ func clearFault(w http.ResponseWriter, r *http.Request, c Chaos) {
 		answer(w, http.StatusBadRequest, failure{"a fault's id is a number"})
 		return
 	}
-	answerChaos(w, Cleared{1}, c.Clear(r.Context(), id))
+	answerChaos(w, adminapi.Cleared{Cleared: 1}, c.Clear(r.Context(), id))
 }
 
 // withChaos rejects requests if fault injection is disabled or unavailable.

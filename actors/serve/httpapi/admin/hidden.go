@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/chaos"
+
+	"chronik/protocol/adminapi"
 )
 
 // Hidden reports whether the name of a topic, group or transactional id is withheld from the user
@@ -79,7 +81,7 @@ func (h Hidden) texts(all []string) []string {
 	return all
 }
 
-func (h Hidden) cluster(c *Cluster) *Cluster {
+func (h Hidden) cluster(c *adminapi.Cluster) *adminapi.Cluster {
 	if h == nil || c == nil {
 		return c
 	}
@@ -93,16 +95,16 @@ func (h Hidden) cluster(c *Cluster) *Cluster {
 	return &out
 }
 
-func (h Hidden) overview(o *Overview) *Overview {
+func (h Hidden) overview(o *adminapi.Overview) *adminapi.Overview {
 	out := *o
 	out.Cluster, out.Findings = h.cluster(o.Cluster), h.findings(o.Findings)
-	out.Topics = without(o.Topics, func(t TopicLoad) bool { return h.topic(t.Topic) })
-	out.Groups = without(o.Groups, func(g GroupLag) bool { return h.group(g.Group) || h.topic(g.Topic) })
+	out.Topics = without(o.Topics, func(t adminapi.TopicLoad) bool { return h.topic(t.Topic) })
+	out.Groups = without(o.Groups, func(g adminapi.GroupLag) bool { return h.group(g.Group) || h.topic(g.Topic) })
 	return &out
 }
 
 // findings keeps every finding, so that a cluster with a problem never looks healthy.
-func (h Hidden) findings(all []Finding) []Finding {
+func (h Hidden) findings(all []adminapi.Finding) []adminapi.Finding {
 	if h == nil {
 		return all
 	}
@@ -114,7 +116,7 @@ func (h Hidden) findings(all []Finding) []Finding {
 			f.Problem = "a finding of the kind " + f.Kind + " concerns a topic, group or transactional id that an ACL hides from you"
 			f.Advice = "run 'chronik doctor check' as a user who may describe it"
 		}
-		f.Topics = without(f.Topics, func(t TopicPartitions) bool { return h.topic(t.Topic) })
+		f.Topics = without(f.Topics, func(t adminapi.TopicPartitions) bool { return h.topic(t.Topic) })
 		f.Groups = without(f.Groups, h.group)
 	}
 	return all
@@ -122,13 +124,13 @@ func (h Hidden) findings(all []Finding) []Finding {
 
 // isInText reports whether the sentences of a finding hold a hidden name. A finding lists each
 // topic and group that they name. Those of a finding about shards name none.
-func (h Hidden) isInText(f *Finding) bool {
+func (h Hidden) isInText(f *adminapi.Finding) bool {
 	if f.Shard != 0 || len(f.Shards) > 0 {
 		return false
 	}
 	text := f.Subject + "\n" + f.Problem + "\n" + f.Advice
-	return f.Kind == KindHangingTxn && h(kmsg.ACLResourceTypeTransactionalId, f.Subject) ||
-		slices.ContainsFunc(f.Topics, func(t TopicPartitions) bool { return h.topic(t.Topic) && strings.Contains(text, t.Topic) }) ||
+	return f.Kind == adminapi.KindHangingTxn && h(kmsg.ACLResourceTypeTransactionalId, f.Subject) ||
+		slices.ContainsFunc(f.Topics, func(t adminapi.TopicPartitions) bool { return h.topic(t.Topic) && strings.Contains(text, t.Topic) }) ||
 		slices.ContainsFunc(f.Groups, func(g string) bool { return h.group(g) && strings.Contains(text, g) })
 }
 

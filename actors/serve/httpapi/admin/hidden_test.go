@@ -11,11 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/chaos"
+
+	"chronik/protocol/adminapi"
 )
 
 type fixedPolicy struct{ Policies }
 
-func (fixedPolicy) Policy() (*AccessPolicy, error) { return &AccessPolicy{}, nil }
+func (fixedPolicy) Policy() (*adminapi.AccessPolicy, error) { return &adminapi.AccessPolicy{}, nil }
 
 type faultyNode struct{ Chaos }
 
@@ -27,28 +29,28 @@ func (faultyNode) Status() chaos.Status {
 // namesEverywhere is a node that has the topics orders and secret, the groups billing and
 // secret-group, and the transactional id secret-txn in every response that can hold them.
 func namesEverywhere() Options {
-	topics := func(names ...string) (all []TopicPartitions) {
+	topics := func(names ...string) (all []adminapi.TopicPartitions) {
 		for _, name := range names {
-			all = append(all, TopicPartitions{name, []int32{0}})
+			all = append(all, adminapi.TopicPartitions{Topic: name, Partitions: []int32{0}})
 		}
 		return all
 	}
-	findings := []Finding{
-		{Kind: KindLeaderless, Shard: 3, Problem: "shard 3 has no leader", Topics: topics("orders", "secret"), Groups: []string{"billing", "secret-group"}},
-		{Kind: KindStalledGroup, Subject: "billing on orders-0", Problem: "billing stalls in orders-0", Topics: topics("orders"), Groups: []string{"billing"}},
-		{Kind: KindStalledGroup, Subject: "billing on secret-0", Topics: topics("secret"), Groups: []string{"billing"}},
-		{Kind: KindStalledGroup, Subject: "secret-group", Groups: []string{"secret-group"}},
-		{Kind: KindHangingTxn, Subject: "secret-txn", Topics: topics("orders")},
-		{Kind: KindHangingTxn, Subject: "producer 1", Advice: "abort --topic secret", Topics: topics("secret")},
-		{Kind: KindStuckActor, Subject: "partition/secret/0@1.1", Topics: topics("secret")},
+	findings := []adminapi.Finding{
+		{Kind: adminapi.KindLeaderless, Shard: 3, Problem: "shard 3 has no leader", Topics: topics("orders", "secret"), Groups: []string{"billing", "secret-group"}},
+		{Kind: adminapi.KindStalledGroup, Subject: "billing on orders-0", Problem: "billing stalls in orders-0", Topics: topics("orders"), Groups: []string{"billing"}},
+		{Kind: adminapi.KindStalledGroup, Subject: "billing on secret-0", Topics: topics("secret"), Groups: []string{"billing"}},
+		{Kind: adminapi.KindStalledGroup, Subject: "secret-group", Groups: []string{"secret-group"}},
+		{Kind: adminapi.KindHangingTxn, Subject: "secret-txn", Topics: topics("orders")},
+		{Kind: adminapi.KindHangingTxn, Subject: "producer 1", Advice: "abort --topic secret", Topics: topics("secret")},
+		{Kind: adminapi.KindStuckActor, Subject: "partition/secret/0@1.1", Topics: topics("secret")},
 	}
-	cluster := &Cluster{Moves: []Move{{Topic: "secret", Problem: "secret-0 is corrupt"}, {Topic: "orders"}}}
-	overview := &Overview{Cluster: cluster, Findings: findings, Load: Load{
-		Topics: []TopicLoad{{Topic: "secret"}, {Topic: "orders"}},
-		Groups: []GroupLag{{Group: "secret-group", Topic: "orders"}, {Group: "billing", Topic: "secret"}, {Group: "billing", Topic: "orders"}},
+	cluster := &adminapi.Cluster{Moves: []adminapi.Move{{Topic: "secret", Problem: "secret-0 is corrupt"}, {Topic: "orders"}}}
+	overview := &adminapi.Overview{Cluster: cluster, Findings: findings, Load: adminapi.Load{
+		Topics: []adminapi.TopicLoad{{Topic: "secret"}, {Topic: "orders"}},
+		Groups: []adminapi.GroupLag{{Group: "secret-group", Topic: "orders"}, {Group: "billing", Topic: "secret"}, {Group: "billing", Topic: "orders"}},
 	}}
 	lag := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "lag"}, []string{"group", "topic"})
-	for _, g := range append(overview.Groups, GroupLag{Group: `"secret\xff"`, Topic: "orders"}) {
+	for _, g := range append(overview.Groups, adminapi.GroupLag{Group: `"secret\xff"`, Topic: "orders"}) {
 		lag.WithLabelValues(g.Group, g.Topic).Set(1)
 	}
 	size := prometheus.NewGauge(prometheus.GaugeOpts{Name: "size", ConstLabels: prometheus.Labels{"topic": "secret"}})
@@ -59,14 +61,20 @@ func namesEverywhere() Options {
 	}
 	return Options{
 		Ready: problems, Serving: problems, Degraded: problems, Health: problems, Gatherer: registry, Policies: fixedPolicy{},
-		Cluster:   func(context.Context) (*Cluster, error) { return cluster, nil },
-		CanStop:   func(context.Context, StopQuery) (*StopCheck, error) { return &StopCheck{}, nil },
+		Cluster: func(context.Context) (*adminapi.Cluster, error) { return cluster, nil },
+		CanStop: func(context.Context, adminapi.StopQuery) (*adminapi.StopCheck, error) {
+			return &adminapi.StopCheck{}, nil
+		},
 		Chaos:     func() (Chaos, error) { return faultyNode{}, nil },
-		Rotation:  func(context.Context) (*Rotation, error) { return &Rotation{}, nil },
-		Diagnosis: func() (*Diagnosis, error) { return &Diagnosis{Findings: findings}, nil },
-		Overview:  func(context.Context) (*Overview, error) { return overview, nil },
-		Topics:    func(context.Context) ([]Topic, error) { return []Topic{{Name: "secret"}, {Name: "orders"}}, nil },
-		Compare:   func(_ context.Context, q CompareQuery) (*Comparison, error) { return &Comparison{Topic: q.Topic}, nil },
+		Rotation:  func(context.Context) (*adminapi.Rotation, error) { return &adminapi.Rotation{}, nil },
+		Diagnosis: func() (*adminapi.Diagnosis, error) { return &adminapi.Diagnosis{Findings: findings}, nil },
+		Overview:  func(context.Context) (*adminapi.Overview, error) { return overview, nil },
+		Topics: func(context.Context) ([]adminapi.Topic, error) {
+			return []adminapi.Topic{{Name: "secret"}, {Name: "orders"}}, nil
+		},
+		Compare: func(_ context.Context, q adminapi.CompareQuery) (*adminapi.Comparison, error) {
+			return &adminapi.Comparison{Topic: q.Topic}, nil
+		},
 	}
 }
 

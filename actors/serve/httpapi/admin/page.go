@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"chronik/protocol/adminapi"
 )
 
 // pageRows bounds each table of the page: people look at its first rows.
@@ -29,7 +31,7 @@ var pagePolicy = func() string {
 
 // pageData is what the page shows.
 type pageData struct {
-	*Overview
+	*adminapi.Overview
 	Problem                string // why there is nothing else
 	MoreTopics, MoreGroups int
 }
@@ -43,10 +45,10 @@ func (a api) page(w http.ResponseWriter, r *http.Request) {
 	} else {
 		o = hiddenFrom(r).overview(o)
 		first := *o
-		slices.SortFunc(first.Topics, func(a, b TopicLoad) int {
+		slices.SortFunc(first.Topics, func(a, b adminapi.TopicLoad) int {
 			return cmp.Or(cmp.Compare(b.InRate+b.OutRate, a.InRate+a.OutRate), cmp.Compare(b.BytesIn+b.BytesOut, a.BytesIn+a.BytesOut), cmp.Compare(a.Topic, b.Topic))
 		})
-		slices.SortFunc(first.Groups, func(a, b GroupLag) int {
+		slices.SortFunc(first.Groups, func(a, b adminapi.GroupLag) int {
 			return cmp.Or(cmp.Compare(b.Lag, a.Lag), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic))
 		})
 		data.MoreTopics, data.MoreGroups = max(o.Cluster.Topics-pageRows, 0), max(len(o.Groups)-pageRows, 0)
@@ -88,7 +90,7 @@ func sizeText(n int64) string {
 	return fmt.Sprintf("%.1f %ciB", size, " KMGT"[unit])
 }
 
-func behindText(g GroupLag) string {
+func behindText(g adminapi.GroupLag) string {
 	switch {
 	case g.Lag == 0:
 		return ""

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/serve/httpapi/admin"
+	"chronik/protocol/adminapi"
 )
 
 func get(t *testing.T, url, host string) (*http.Response, string) {
@@ -36,14 +37,14 @@ func TestPageShowsTheClusterAndNothingRuns(t *testing.T) {
 	const evil = "<img src=x onerror=alert(1)></td><script>alert(2)</script>\u202e\x00\xff{{.}}"
 	lag := 90.4
 	var fail error
-	url := serve(t, admin.Options{Overview: func(context.Context) (*admin.Overview, error) {
-		return &admin.Overview{
-			Cluster:  &admin.Cluster{ClusterID: "c", Topics: 7, Nodes: []admin.Node{{ID: 4, Label: evil, Fenced: true, Version: evil}}},
-			Findings: []admin.Finding{{Kind: "k", Problem: "node 4 is away " + evil, Advice: "start it", Groups: []string{evil}, Topics: []admin.TopicPartitions{{Topic: evil}}}},
-			Load: admin.Load{
-				Topics: []admin.TopicLoad{{Topic: "quiet"}, {Topic: "busy", RecordsIn: 1234567, BytesIn: 5, Bytes: 3 << 20, InRate: 1500}},
-				Groups: []admin.GroupLag{{Group: evil, Topic: "busy", Lag: 1000, LagSeconds: &lag}},
-				Txns:   admin.TxnLoad{Open: 3, OldestSeconds: 75},
+	url := serve(t, admin.Options{Overview: func(context.Context) (*adminapi.Overview, error) {
+		return &adminapi.Overview{
+			Cluster:  &adminapi.Cluster{ClusterID: "c", Topics: 7, Nodes: []adminapi.Node{{ID: 4, Label: evil, Fenced: true, Version: evil}}},
+			Findings: []adminapi.Finding{{Kind: "k", Problem: "node 4 is away " + evil, Advice: "start it", Groups: []string{evil}, Topics: []adminapi.TopicPartitions{{Topic: evil}}}},
+			Load: adminapi.Load{
+				Topics: []adminapi.TopicLoad{{Topic: "quiet"}, {Topic: "busy", RecordsIn: 1234567, BytesIn: 5, Bytes: 3 << 20, InRate: 1500}},
+				Groups: []adminapi.GroupLag{{Group: evil, Topic: "busy", Lag: 1000, LagSeconds: &lag}},
+				Txns:   adminapi.TxnLoad{Open: 3, OldestSeconds: 75},
 			},
 			Notes: []string{evil},
 		}, fail

@@ -1,0 +1,3 @@
+// Package adminapi defines the JSON requests and responses of the HTTP admin API. The server and
+// its clients share them. Field names and enumerated values are released and must not change.
+package adminapi

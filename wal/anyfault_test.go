@@ -126,8 +126,8 @@ func breakOnce(t *testing.T, rule vfs.Rule, seed uint64, what string) (ended err
 	if ended == nil {
 		ended = err
 	}
-	_, roomless := errors.AsType[*RoomError](ended)
-	require.EqualValues(t, f.n.Load() > 0, ended != nil && !roomless, what)
+	_, diskFull := errors.AsType[*DiskFullError](ended)
+	require.EqualValues(t, f.n.Load() > 0, ended != nil && !diskFull, what)
 	fault.Crash()
 	mem.Crash()
 	s = mustOpen(t, crashOptions(mem))

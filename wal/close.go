@@ -12,7 +12,7 @@ func (s *LogStore) Close() error {
 	return err
 }
 
-// StopWaiting ends the log with a [RoomError] if it has to wait for room on the disk, now or
+// StopWaiting ends the log with a [DiskFullError] if it has to wait for room on the disk, now or
 // later. Who closes what writes to the log calls it first: a writer that waits would not end.
 func (s *LogStore) StopWaiting() { s.spares.stopWaiting() }
 
@@ -25,12 +25,12 @@ func (s *LogStore) close() error {
 	s.writer.close()
 	select {
 	case <-s.writer.done:
-	case <-s.fail.told:
+	case <-s.fail.reported:
 	}
 	s.spares.close()
 	s.monitor.close()
 	s.metrics.unregister(s.opts.Registerer)
-	if _, roomless := errors.AsType[*RoomError](s.fail.get()); roomless {
+	if _, diskFull := errors.AsType[*DiskFullError](s.fail.get()); diskFull {
 		<-s.writer.done // the disk answers
 		s.files.close()
 		s.lock.Close()

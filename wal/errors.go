@@ -22,16 +22,16 @@ var (
 	ErrTooLarge = errors.New("wal: update is too large for one record")
 )
 
-// RoomError tells that the disk had no room for what the log was to write while nobody could
+// DiskFullError tells that the disk had no room for what the log was to write while nobody could
 // wait: when it was opened or closed. All that was acknowledged is there, so that
 // Options.OnFatal is not called.
-type RoomError struct{ Err error }
+type DiskFullError struct{ Err error }
 
 // Error implements error.
-func (e *RoomError) Error() string { return "the disk has no room for the log: " + e.Err.Error() }
+func (e *DiskFullError) Error() string { return "the disk has no room for the log: " + e.Err.Error() }
 
 // Unwrap returns what the disk said.
-func (e *RoomError) Unwrap() error { return e.Err }
+func (e *DiskFullError) Unwrap() error { return e.Err }
 
 // CorruptionError tells that bytes which were durable once are damaged now.
 // The replicas whose entries they are must be replaced; nothing repairs them.

@@ -14,17 +14,17 @@ import (
 // SaveRaftState returns makes Dragonboat panic, and the owner should have had
 // the chance to say why and to exit in its own way.
 type failure struct {
-	log     zerolog.Logger
-	onFatal func(error)
-	notify  func()        // wakes who waits for anything else
-	told    chan struct{} // closed when OnFatal has returned
+	log      zerolog.Logger
+	onFatal  func(error)
+	notify   func()        // wakes who waits for anything else
+	reported chan struct{} // closed when OnFatal has returned
 
 	mu  sync.Mutex
 	err error
 }
 
 func newFailure(log zerolog.Logger, onFatal func(error)) *failure {
-	return &failure{log: log, onFatal: onFatal, notify: func() {}, told: make(chan struct{})}
+	return &failure{log: log, onFatal: onFatal, notify: func() {}, reported: make(chan struct{})}
 }
 
 // fail records err as the reason to stop, if it is the first.
@@ -38,15 +38,15 @@ func (f *failure) fail(err error) {
 	if !first {
 		return
 	}
-	if _, roomless := errors.AsType[*RoomError](err); roomless {
+	if _, diskFull := errors.AsType[*DiskFullError](err); diskFull {
 		f.notify()
-		close(f.told)
+		close(f.reported)
 		return
 	}
 	f.log.Error().Err(err).Msg("log failed, nothing is acknowledged any more")
 	f.notify()
 	go func() {
-		defer close(f.told)
+		defer close(f.reported)
 		if f.onFatal != nil {
 			f.onFatal(err)
 		}
@@ -62,7 +62,7 @@ func (f *failure) get() error {
 
 // wait blocks until OnFatal has returned and returns the reason.
 func (f *failure) wait() error {
-	<-f.told
+	<-f.reported
 	return f.get()
 }
 

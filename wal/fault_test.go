@@ -181,7 +181,7 @@ func TestHungDirectoryIsFatal(t *testing.T) {
 // Time in which the process did not run, or the watchdog not, is no time that
 // the disk took.
 func TestAStoppedProcessDoesNotWaitForItsDisk(t *testing.T) {
-	p := patience{limit: 8 * time.Second, most: 2 * time.Second}
+	p := ioTimer{limit: 8 * time.Second, most: 2 * time.Second}
 	at := time.Duration(0)
 	look := func(after time.Duration, began int64) bool {
 		at += after
@@ -221,7 +221,7 @@ func TestDiskNearlyFullIsAState(t *testing.T) {
 	usage, err := mem.DiskUsage("/")
 	require.NoError(t, err)
 	require.NoError(t, filler.Truncate(5<<19-int64(2<<20+2<<17-usage.AvailBytes))) // between reserve and 5/4 of it
-	s.monitor.look()
+	s.monitor.checkSpace()
 	require.Equal(t, DiskNearlyFull, s.DiskState())
 	usage, err = mem.DiskUsage("/")
 	require.NoError(t, err)

@@ -111,7 +111,7 @@ func TestLogWaitsForRoom(t *testing.T) {
 	waits := func() bool {
 		s.spares.mu.Lock()
 		defer s.spares.mu.Unlock()
-		return s.spares.waiting && s.spares.refused != nil
+		return s.spares.waiting && s.spares.prepareErr != nil
 	}
 	eventually(t, "the log waits", waits)
 	eventually(t, "a disk that refuses does not hang", func() bool { return s.spares.blocking() == 0 && s.Stats().Writing == 0 })
@@ -146,8 +146,8 @@ func TestCloseEndsTheWaitForRoom(t *testing.T) {
 		return s.spares.waiting
 	})
 	for _, err := range []error{s.Close(), <-saved} {
-		_, roomless := errors.AsType[*RoomError](err)
-		require.True(t, roomless, err)
+		_, diskFull := errors.AsType[*DiskFullError](err)
+		require.True(t, diskFull, err)
 		require.ErrorIs(t, err, syscall.ENOSPC)
 	}
 	require.Zero(t, f.n.Load())
@@ -166,7 +166,7 @@ func TestUnknownSizeIsNotFull(t *testing.T) {
 	opts := testOptions(sizeless{newMem(t)})
 	opts.ReserveBytes = 1 << 60
 	s := mustOpen(t, opts)
-	s.monitor.look()
+	s.monitor.checkSpace()
 	require.Equal(t, DiskOK, s.DiskState())
 	require.NoError(t, s.Close())
 }
@@ -189,7 +189,7 @@ func TestCopyOnWriteHoldsNoRoom(t *testing.T) {
 	require.NoError(t, err)
 	used := int64(usage.TotalBytes - usage.AvailBytes)
 	mem.SetCapacity(used + 2*opts.FileBytes)
-	s.monitor.look()
+	s.monitor.checkSpace()
 	require.Equal(t, DiskNearlyFull, s.DiskState(), "two files less are free than there were")
 	fillFiles(t, s, 3)
 	require.Zero(t, f.n.Load())

@@ -83,7 +83,7 @@ func (p *spares) takeBack(path string) bool {
 	if err != nil || info.Links != 1 || info.Size != p.opts.FileBytes {
 		return false
 	}
-	seq, ok := p.room()
+	seq, ok := p.recycleSeq()
 	if !ok {
 		return false
 	}
@@ -99,8 +99,8 @@ func (p *spares) takeBack(path string) bool {
 	return true
 }
 
-// room returns a new sequence if one more file may wait for its next use.
-func (p *spares) room() (seq uint64, ok bool) {
+// recycleSeq returns a new sequence if one more file may wait for its next use.
+func (p *spares) recycleSeq() (seq uint64, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed || p.copyOnWrite || len(p.old) >= p.keep() {

@@ -193,7 +193,7 @@ func randomCall(rng *rand.Rand, m *model, maxCmd int) call {
 				if err == nil {
 					select {
 					case <-done:
-					case <-s.fail.told:
+					case <-s.fail.reported:
 						return s.fail.get()
 					}
 				}

@@ -28,13 +28,13 @@ func (d DiskState) String() string {
 // monitor watches the disk: how full it is, and whether it answers. The two
 // have goroutines of their own, since looking at a hung disk may hang.
 type monitor struct {
-	s     *LogStore
-	state atomic.Int32 // DiskState
-	blind atomic.Bool  // the disk did not tell its free space
-	kick  chan struct{}
-	stop  chan struct{}
-	once  sync.Once
-	wg    sync.WaitGroup
+	s       *LogStore
+	state   atomic.Int32 // DiskState
+	unknown atomic.Bool  // the disk did not tell its free space
+	kick    chan struct{}
+	stop    chan struct{}
+	once    sync.Once
+	wg      sync.WaitGroup
 }
 
 func newMonitor(s *LogStore) *monitor {
@@ -59,7 +59,7 @@ func (m *monitor) watchdog() {
 	limit := m.s.opts.FsyncLimit
 	interval := max(limit/8, time.Millisecond)
 	groups := m.s.writer.groups[:]
-	patience := [len(m.s.writer.groups) + 1]patience{} // the last one is for the next file
+	patience := [len(m.s.writer.groups) + 1]ioTimer{} // the last one is for the next file
 	for i := range patience {
 		patience[i].limit, patience[i].most = limit, 2*interval
 	}
@@ -83,10 +83,10 @@ func (m *monitor) watchdog() {
 	}
 }
 
-// patience measures how long one write lasts, in time that the watchdog saw
+// ioTimer measures how long one write lasts, in time that the watchdog saw
 // pass: a process that was stopped, or a machine that slept, did not wait for
 // its disk.
-type patience struct {
+type ioTimer struct {
 	limit, most time.Duration // most is what counts between two looks
 	last        time.Duration // of the last look
 	began       int64         // the write seen then, 0 for none
@@ -95,7 +95,7 @@ type patience struct {
 
 // over tells if the write that began then has lasted too long; 0 stands for no
 // write.
-func (p *patience) over(now time.Duration, began int64) bool {
+func (p *ioTimer) over(now time.Duration, began int64) bool {
 	passed := min(now-p.last, p.most)
 	p.last = now
 	if began != p.began {
@@ -110,7 +110,7 @@ func (m *monitor) watchSpace() {
 	ticker := time.NewTicker(m.s.opts.DiskCheckInterval)
 	defer ticker.Stop()
 	for {
-		m.look()
+		m.checkSpace()
 		select {
 		case <-m.stop:
 			return
@@ -121,16 +121,16 @@ func (m *monitor) watchSpace() {
 	}
 }
 
-// lookSoon does not wait for the next look.
-func (m *monitor) lookSoon() {
+// checkSoon does not wait for the next look.
+func (m *monitor) checkSoon() {
 	select {
 	case m.kick <- struct{}{}:
 	default:
 	}
 }
 
-// judgeFileSystem takes into account what the file system promises less than others do.
-func (s *LogStore) judgeFileSystem() {
+// adaptToFileSystem takes into account what the file system promises less than others do.
+func (s *LogStore) adaptToFileSystem() {
 	usage, err := s.opts.FS.DiskUsage(s.opts.Dir)
 	if err != nil {
 		return // look says so
@@ -147,13 +147,13 @@ func (s *LogStore) judgeFileSystem() {
 	}
 }
 
-// look compares the free space with the reserve. The way back to OK needs a quarter more
+// checkSpace compares the free space with the reserve. The way back to OK needs a quarter more
 // than the way to nearly full. Whatever the free space, a disk that has no room for the
 // next file is full; and only that tells it if the file system does not know its size.
-func (m *monitor) look() {
+func (m *monitor) checkSpace() {
 	s := m.s
 	usage, err := s.opts.FS.DiskUsage(s.opts.Dir)
-	if !m.blind.Swap(err != nil) && err != nil {
+	if !m.unknown.Swap(err != nil) && err != nil {
 		s.opts.Logger.Warn().Err(err).Msg("free disk space is unknown")
 	}
 	s.metrics.diskFree.Set(float64(usage.AvailBytes))
@@ -162,7 +162,7 @@ func (m *monitor) look() {
 	reserve := s.opts.ReserveBytes
 	sized := err == nil && usage.TotalBytes > 0
 	switch {
-	case !s.spares.hasRoom() || sized && usage.AvailBytes < reserve:
+	case !s.spares.hasSpace() || sized && usage.AvailBytes < reserve:
 		now = DiskNearlyFull
 	case !sized || usage.AvailBytes >= reserve+reserve/4:
 		now = DiskOK
@@ -171,7 +171,7 @@ func (m *monitor) look() {
 		return
 	}
 	m.state.Store(int32(now))
-	s.spares.setLean(now == DiskNearlyFull)
+	s.spares.setNearlyFull(now == DiskNearlyFull)
 	s.metrics.diskState.Set(float64(now))
 	s.opts.Logger.Warn().Stringer("state", now).Uint64("free_bytes", usage.AvailBytes).Msg("disk state changed")
 	if s.opts.OnDiskState != nil {

@@ -69,9 +69,9 @@ func (s *LogStore) open() error {
 		s.storeID = max(binary.LittleEndian.Uint64(b[:]), 1)
 	}
 	s.spares = newSpares(&s.opts, s.storeID, r.nextSeq(), s.fail)
-	s.spares.changed = s.monitor.lookSoon
+	s.spares.changed = s.monitor.checkSoon
 	s.fail.notify = s.spares.wake
-	s.judgeFileSystem()
+	s.adaptToFileSystem()
 	s.files.idle = s.releaser.signal
 	if err := r.begin(); err != nil {
 		return err
@@ -82,7 +82,7 @@ func (s *LogStore) open() error {
 	for _, rep := range s.replicas {
 		rep.change = rep.log.last() // what the entries are is not known here
 	}
-	s.spares.old, s.spares.hasty = r.leftovers(), false
+	s.spares.old, s.spares.noWait = r.leftovers(), false
 	go s.spares.run()
 	s.writer.start()
 	go s.releaser.run()
@@ -177,7 +177,7 @@ func (r *recovery) firstFile() (*preparedFile, error) {
 	f, err := p.create(p.newSeq(), p.newSize())
 	for vfs.IsFull(err) {
 		i := r.unused()
-		if i < 0 && p.opts.OnNoRoom != nil && p.opts.OnNoRoom() {
+		if i < 0 && p.opts.OnDiskFull != nil && p.opts.OnDiskFull() {
 			f, err = p.create(p.newSeq(), p.opts.FirstFileBytes)
 			continue
 		}

@@ -78,9 +78,9 @@ type Events struct {
 	// OnPressure names a replica whose entries lie in the oldest file while
 	// more than PressureBytes are in use: it should checkpoint soon (R13).
 	OnPressure func(shardID, replicaID uint64)
-	// OnNoRoom is asked by Open to free some room when there is none for its file. It returns
+	// OnDiskFull is asked by Open to free some room when there is none for its file. It returns
 	// false if it cannot. Others may take what is freed at once, so Open does not wait.
-	OnNoRoom func() bool
+	OnDiskFull func() bool
 	// OnDiskState is called after each change of DiskState.
 	OnDiskState func(DiskState)
 	// OnCorruption is called when entries of a replica turn out to be damaged

@@ -57,7 +57,7 @@ func (r *releaser) close() {
 	r.mu.Unlock()
 	select {
 	case <-r.done:
-	case <-r.s.fail.told: // it may wait for a writer that hangs
+	case <-r.s.fail.reported: // it may wait for a writer that hangs
 	}
 }
 
@@ -72,7 +72,7 @@ func (r *releaser) run() {
 		r.dirty, r.waiters = false, nil
 		r.mu.Unlock()
 		if !closed {
-			r.look()
+			r.pass()
 		}
 		for _, ch := range waiters {
 			close(ch)
@@ -83,8 +83,8 @@ func (r *releaser) run() {
 	}
 }
 
-// look releases what can go, then asks the owners of what cannot.
-func (r *releaser) look() {
+// pass releases what can go, then asks the owners of what cannot.
+func (r *releaser) pass() {
 	s := r.s
 	needed := s.oldestNeeded()
 	oldest, n := s.files.oldestAfterRelease(needed)

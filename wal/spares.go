@@ -41,32 +41,32 @@ type spares struct {
 	opts    *Options
 	storeID uint64
 	fail    *failure
-	changed func() // told when hasRoom has changed
+	changed func() // told when hasSpace has changed
 	// copyOnWrite tells that old bytes hold no room (vfs.DiskUsage): files are neither
 	// filled with zeros nor used again.
 	copyOnWrite bool
 	// remote tells that reserving room may take as long as writing it, for it may be that.
 	remote bool
 
-	mu       sync.Mutex
-	cond     *sync.Cond
-	ready    []*preparedFile // ascending sequences, all above those in use
-	old      []*walFile      // released, to be recycled; oldest first
-	nextSeq  uint64
-	nextSize int64 // size of the next file that is created
-	waiting  bool  // the writer has no file
-	stalled  bool  // no file could be prepared; wait for retry
-	refused  error // why that was so, until one could be
-	hasty    bool  // the writer does not wait for room
-	told     bool  // that it does
-	lacking  bool  // a write of the writer's had no room
-	looks    int   // at the disk, see retry
-	lean     bool  // the disk is nearly full: keep no more than SpareFiles
-	rush     rush
-	disk     diskSpeed
-	running  bool // the goroutine
-	closed   bool
-	done     chan struct{}
+	mu           sync.Mutex
+	cond         *sync.Cond
+	ready        []*preparedFile // ascending sequences, all above those in use
+	old          []*walFile      // released, to be recycled; oldest first
+	nextSeq      uint64
+	nextSize     int64 // size of the next file that is created
+	waiting      bool  // the writer has no file
+	stalled      bool  // no file could be prepared; wait for retry
+	prepareErr   error // why that was so, until one could be
+	noWait       bool  // the writer does not wait for room
+	waitLogged   bool  // that it does
+	writeBlocked bool  // a write of the writer's had no room
+	checks       int   // at the disk, see retry
+	nearlyFull   bool  // the disk is nearly full: keep no more than SpareFiles
+	burst        burst
+	disk         diskSpeed
+	running      bool // the goroutine
+	closed       bool
+	done         chan struct{}
 
 	timer *time.Timer  // the goroutine's own
 	step  atomic.Int64 // number of the disk operation under way; 0: none
@@ -76,31 +76,31 @@ type spares struct {
 // msgWaits is logged when the reserve of prepared files does not help any more.
 const msgWaits = "the disk is full and the log has no room left: all writes wait until there is some"
 
-// foundRoom ends what awaitRoom began.
-func (p *spares) foundRoom() {
+// spaceRecovered ends what awaitSpace began.
+func (p *spares) spaceRecovered() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.lacking = false
+	p.writeBlocked = false
 	p.opts.Logger.Info().Msg("the log has room again")
 	p.changed()
 }
 
-// rush tells if the log is written fast, by how long its files last.
-type rush struct {
+// burst tells if the log is written fast, by how long its files last.
+type burst struct {
 	on  bool      // the last file was full before it was due
 	due time.Time // when the file in use would be, at the least rate of a rush
 }
 
 // begin notes that a file of size bytes is in use from now on; rate is the least
 // one of a rush, in bytes per second.
-func (r *rush) begin(size, rate int64) {
+func (r *burst) begin(size, rate int64) {
 	now := time.Now()
 	r.on = now.Before(r.due)
 	r.due = now.Add(time.Duration(float64(size) / float64(rate) * float64(time.Second)))
 }
 
 // left returns how long the rush lasts unless another file is taken.
-func (r *rush) left() time.Duration {
+func (r *burst) left() time.Duration {
 	if !r.on {
 		return 0
 	}
@@ -127,7 +127,7 @@ func newSpares(opts *Options, storeID, nextSeq uint64, fail *failure) *spares {
 	p := &spares{
 		opts: opts, storeID: storeID, fail: fail, changed: func() {},
 		nextSeq: nextSeq, nextSize: opts.FirstFileBytes, done: make(chan struct{}),
-		hasty: true, // until Open is through: nobody looks at the disk yet
+		noWait: true, // until Open is through: nobody looks at the disk yet
 	}
 	p.cond = sync.NewCond(&p.mu)
 	return p
@@ -146,13 +146,13 @@ func (p *spares) take() *preparedFile {
 	for len(p.ready) == 0 && !p.closed && p.fail.get() == nil {
 		p.cond.Wait()
 	}
-	p.waiting, p.told = false, false
+	p.waiting, p.waitLogged = false, false
 	if len(p.ready) == 0 {
 		return nil
 	}
 	f := p.ready[0]
 	p.ready = p.ready[1:]
-	p.rush.begin(f.capacity, int64(p.disk.pace(p.opts.PrewriteBytesPerSecond)/2))
+	p.burst.begin(f.capacity, int64(p.disk.pace(p.opts.PrewriteBytesPerSecond)/2))
 	p.cond.Broadcast()
 	return f
 }
@@ -161,7 +161,7 @@ func (p *spares) take() *preparedFile {
 func (p *spares) stopWaiting() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.hasty, p.stalled = true, false
+	p.noWait, p.stalled = true, false
 	p.cond.Broadcast()
 }
 
@@ -177,35 +177,35 @@ func (p *spares) recycle(files []*walFile) {
 func (p *spares) retry() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.looks++
-	if p.stalled || p.lacking {
+	p.checks++
+	if p.stalled || p.writeBlocked {
 		p.stalled = false
 		p.cond.Broadcast()
 	}
 }
 
-// awaitRoom waits for the next look at the disk after it had no room for a write. It returns
+// awaitSpace waits for the next look at the disk after it had no room for a write. It returns
 // false if the log ends, or is not to wait.
-func (p *spares) awaitRoom(err error) bool {
+func (p *spares) awaitSpace(err error) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.lacking && !p.hasty {
-		p.lacking = true
+	if !p.writeBlocked && !p.noWait {
+		p.writeBlocked = true
 		p.opts.Logger.Error().Err(err).Msg(msgWaits)
 		p.changed()
 	}
-	for looks := p.looks; looks == p.looks && !p.hasty && p.fail.get() == nil; {
+	for looks := p.checks; looks == p.checks && !p.noWait && p.fail.get() == nil; {
 		p.cond.Wait()
 	}
-	return !p.hasty && p.fail.get() == nil
+	return !p.noWait && p.fail.get() == nil
 }
 
-// hasRoom tells if the disk had room for the last file that was to be prepared. Free bytes
+// hasSpace tells if the disk had room for the last file that was to be prepared. Free bytes
 // do not tell that: the disk may have no place for a name, or a quota be used up.
-func (p *spares) hasRoom() bool {
+func (p *spares) hasSpace() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return !p.lacking && !vfs.IsFull(p.refused)
+	return !p.writeBlocked && !vfs.IsFull(p.prepareErr)
 }
 
 // blocking returns the number of the disk operation for which somebody waits, or 0.
@@ -224,11 +224,11 @@ func (p *spares) count() int {
 	return len(p.ready)
 }
 
-// setLean tells if the disk is nearly full. Released files are then removed.
-func (p *spares) setLean(lean bool) {
+// setNearlyFull tells if the disk is nearly full. Released files are then removed.
+func (p *spares) setNearlyFull(lean bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.lean = lean
+	p.nearlyFull = lean
 	p.cond.Broadcast()
 }
 
@@ -248,7 +248,7 @@ func (p *spares) close() {
 	p.mu.Unlock()
 	select {
 	case <-p.done:
-	case <-p.fail.told:
+	case <-p.fail.reported:
 		return
 	}
 	p.mu.Lock()
@@ -279,7 +279,7 @@ func (p *spares) run() {
 		}
 		if !p.note(err) {
 			if vfs.IsFull(err) {
-				err = &RoomError{err}
+				err = &DiskFullError{err}
 			}
 			p.fail.fail(err)
 			return
@@ -291,12 +291,12 @@ func (p *spares) run() {
 // cannot go on: two in a row have failed for another reason than room, and the writer waits.
 func (p *spares) note(err error) bool {
 	p.mu.Lock()
-	before := p.refused
+	before := p.prepareErr
 	full, waiting := vfs.IsFull(err), p.waiting && len(p.ready) == 0 // the writer may not have woken up yet
-	p.refused, p.stalled = err, err != nil && (full || !waiting)
-	ends := err != nil && waiting && (full && p.hasty || !full && before != nil)
-	waits := waiting && full && !p.told
-	p.told = p.told || waits
+	p.prepareErr, p.stalled = err, err != nil && (full || !waiting)
+	ends := err != nil && waiting && (full && p.noWait || !full && before != nil)
+	waits := waiting && full && !p.waitLogged
+	p.waitLogged = p.waitLogged || waits
 	p.mu.Unlock()
 	switch {
 	case ends:
@@ -347,7 +347,7 @@ func (p *spares) next() (old *walFile, seq uint64, size int64, ok bool) {
 // newSize returns the size of the next file that is created. For a writer that waits for
 // room a small one does: then it can release others. The lock is held.
 func (p *spares) newSize() int64 {
-	if p.waiting && vfs.IsFull(p.refused) {
+	if p.waiting && vfs.IsFull(p.prepareErr) {
 		return p.opts.FirstFileBytes
 	}
 	size := p.nextSize
@@ -366,7 +366,7 @@ func (p *spares) newSeq() uint64 {
 // keep is how many released files wait for their next use: as many as the log
 // may take, so that the next burst finds them.
 func (p *spares) keep() int {
-	if p.lean {
+	if p.nearlyFull {
 		return p.opts.SpareFiles
 	}
 	return max(p.opts.SpareFiles, int(p.opts.PressureBytes/p.opts.FileBytes))
@@ -532,7 +532,7 @@ func (p *spares) mayFill() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for !p.waiting && !p.closed && p.fail.get() == nil {
-		left := p.rush.left()
+		left := p.burst.left()
 		if left <= 0 {
 			return true
 		}

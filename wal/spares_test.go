@@ -30,7 +30,7 @@ func TestZerosWaitForARush(t *testing.T) {
 			opts.EnsureDefaults()
 			p := newSpares(opts, 1, 1, newFailure(zerolog.Nop(), nil))
 			if c.rush {
-				p.rush = rush{on: true, due: time.Now().Add(time.Hour)}
+				p.burst = burst{on: true, due: time.Now().Add(time.Hour)}
 			}
 			if c.spare {
 				p.ready = []*preparedFile{{seq: 7, capacity: 1 << 60}}
@@ -50,7 +50,7 @@ func TestZerosWaitForARush(t *testing.T) {
 
 // A log is in a rush from the second file on that was full early, until one is not.
 func TestRush(t *testing.T) {
-	var r rush
+	var r burst
 	r.begin(100, 1)
 	require.Zero(t, r.left(), "the first file tells nothing")
 	r.begin(100, 1)

@@ -53,7 +53,7 @@ func (r *recovery) measureTail(f *foundFile) error {
 				if t.clean {
 					return nil
 				}
-				return r.judgeDamage(sc, off, t.last+1, err)
+				return r.classifyDamage(sc, off, t.last+1, err)
 			}
 			t.last = rec.lsn
 			if rec.kind == kindRelease {
@@ -85,9 +85,9 @@ func repeatable(rec *scanned) bool {
 	return false
 }
 
-// judgeDamage returns an error if the record that should be at off was synced
+// classifyDamage returns an error if the record that should be at off was synced
 // once.
-func (r *recovery) judgeDamage(sc *scanner, off int64, lsn uint64, cause error) error {
+func (r *recovery) classifyDamage(sc *scanner, off int64, lsn uint64, cause error) error {
 	synced, err := sc.laterRecord(off, lsn)
 	if err != nil {
 		return err
@@ -106,7 +106,7 @@ func (r *recovery) checkSpare() error {
 			continue
 		}
 		return r.withScanner(f, func(sc *scanner) error {
-			return r.judgeDamage(sc, recordsOffset, r.tail.last+1, errNoRecord)
+			return r.classifyDamage(sc, recordsOffset, r.tail.last+1, errNoRecord)
 		})
 	}
 	return nil

@@ -119,7 +119,7 @@ func (w *writer) submit(r *request) error {
 	select {
 	case err := <-r.done:
 		return err
-	case <-w.s.fail.told:
+	case <-w.s.fail.reported:
 		return w.s.fail.get()
 	}
 }
@@ -312,7 +312,7 @@ func (w *writer) write(g *group) error {
 	from := w.complete(g)
 	began := w.beginIO(g)
 	_, err := w.file.handle.WritevAt(g.iov, from)
-	for err != nil && w.awaitRoom(g, err) {
+	for err != nil && w.awaitSpace(g, err) {
 		began = w.beginIO(g)
 		_, err = w.file.handle.WritevAt(g.iov, from)
 	}
@@ -333,7 +333,7 @@ func (w *writer) writeSynced(g *group) error {
 	from := w.complete(g)
 	began := w.beginIO(g)
 	err := vfs.WriteSynced(w.file.handle, g.iov, from)
-	for err != nil && w.awaitRoom(g, err) {
+	for err != nil && w.awaitSpace(g, err) {
 		// Whether the write or the sync was refused: all that was not durable is written again.
 		began = w.beginIO(g)
 		err = vfs.WriteSynced(w.file.handle, g.iov, from)
@@ -348,12 +348,12 @@ func (w *writer) writeSynced(g *group) error {
 	return nil
 }
 
-// awaitRoom waits until the disk may have room for what it has refused. It returns false if
+// awaitSpace waits until the disk may have room for what it has refused. It returns false if
 // that was refused for another reason, or if nobody may wait. Room can lack in a prepared
 // file where writes take new one, and for a record that is larger than the file.
-func (w *writer) awaitRoom(g *group, err error) bool {
+func (w *writer) awaitSpace(g *group, err error) bool {
 	g.ioStart.Store(0)
-	g.waited = vfs.IsFull(err) && w.s.spares.awaitRoom(err)
+	g.waited = vfs.IsFull(err) && w.s.spares.awaitSpace(err)
 	return g.waited
 }
 
@@ -373,13 +373,13 @@ func (w *writer) emptyVector(g *group) {
 	g.iov = g.iov[:0]
 	if g.waited {
 		g.waited = false
-		w.s.spares.foundRoom()
+		w.s.spares.spaceRecovered()
 	}
 }
 
 func (w *writer) ioError(op string, g *group, err error) error {
 	if vfs.IsFull(err) {
-		err = &RoomError{err} // awaitRoom does not wait any more
+		err = &DiskFullError{err} // awaitSpace does not wait any more
 	}
 	return fmt.Errorf("%s %d bytes of %s at %d: %w", op, w.off-g.from, w.file.path, g.from, err)
 }

@@ -49,7 +49,7 @@ func (s *storage) OpenLog() (_ core.Log, err error) {
 		Events: wal.Events{
 			OnFatal:      s.halt,
 			OnPressure:   func(shardID, _ uint64) { n.Checkpointer.Send(checkpointer.Due{ShardID: shardID, Pressed: true}) },
-			OnNoRoom:     n.Dir.Reserve.SpendOnStart,
+			OnDiskFull:   n.Dir.Reserve.SpendOnStart,
 			OnDiskState:  func(wal.DiskState) { n.RoomChanged() },
 			OnCorruption: func(shardID, _ uint64, err error) { s.halt(fmt.Errorf("shard %d: %w", shardID, err)) },
 		},
@@ -150,7 +150,7 @@ func (b *Broker) closeRaft(context.Context) error {
 	if !b.finishes(func() { err = b.storage.close() }, nil) {
 		return errHalted
 	}
-	if _, full := errors.AsType[*wal.RoomError](err); full {
+	if _, full := errors.AsType[*wal.DiskFullError](err); full {
 		b.log.Warn().Err(err).Msg("stopped on a full disk: what came last could not be written, and nobody was told that it was; all that was acknowledged is there")
 		return nil
 	}

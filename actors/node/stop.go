@@ -86,7 +86,7 @@ func (n *Node) lastCheckpoint(ctx context.Context) error {
 		_, err := s.Checkpoint(ctx)
 		switch {
 		case err == nil:
-		case replica.LacksRoom(err):
+		case replica.IsDiskFull(err):
 			n.Logger.Info().Err(err).Msg("no room for a last checkpoint; the next start replays the log")
 		case ctx.Err() != nil && errors.Is(err, ctx.Err()):
 			n.Logger.Info().Msg("no time for a last checkpoint; the next start replays the log")

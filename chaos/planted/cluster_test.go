@@ -87,7 +87,7 @@ var clusterBugs = []bug{
 		test:  "TestR11CheckpointAfterOneGivenUpIsComplete",
 	},
 	{
-		name: "a snapshot that Raft has thrown away is counted on", file: "cluster/replica/unsound.go",
+		name: "a snapshot that Raft has thrown away is counted on", file: "cluster/replica/corruption.go",
 		right: "staged == nil ||", wrong: "staged != nil ||",
 		test: "TestWhatASnapshotBroughtMustBeSomewhere",
 	},

@@ -2,7 +2,7 @@ package planted
 
 var storageBugs = []bug{
 	{
-		name: "a log that starts in the middle of a batch is never mended", file: "wal/partlog/mend.go",
+		name: "a log that starts in the middle of a batch is never mended", file: "wal/partlog/repair.go",
 		right: "low == m.r.From && low <= m.pass.v.logStart", wrong: "low == m.r.From && low < m.pass.v.logStart",
 		test: "TestMendedFromAnyStart",
 	},

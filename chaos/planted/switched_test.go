@@ -33,7 +33,7 @@ var simulated = []switched{
 	never("lost-log", "actors/node/lifecycle/life.go", `lost != ""`),
 	skip("restored-backup", "actors/node/lifecycle/recall.go", "l.partWith(what, func(id *datadir.Identity) { id.Lost = what })"),
 	never("new-disk", "actors/node/lifecycle/succeed.go", "other.ID < s.ID()"),
-	also("missing-checkpoint", "cluster/replica/unsound.go", "settled(rec, index) >= rec.Index"),
+	also("missing-checkpoint", "cluster/replica/corruption.go", "settled(rec, index) >= rec.Index"),
 	never("rot", "actors/node/integrity/keeper.go", "k.opts.ScrubInterval >= 0"),
 	before("drained-then-killed", "actors/node/lifecycle/present.go", "stored, err := l.Raft.Stored()", "return true, nil"),
 	never("dead-node", "actors/control/controller/actor.go", "slices.ContainsFunc(a.image.Brokers(), a.isDoubtful)"),
@@ -45,16 +45,16 @@ var simulated = []switched{
 	before("slow-disk", "actors/node/status/facts.go", "if f.Disk.Full {", "delay = f.Unready"),
 	never("cut-link", "actors/health/doctor/judge.go", "p.Via != 0"),
 	also("full-disk", "actors/shards/commit/queue.go", "op.large()"),
-	never("refused-checkpoint", "actors/shards/checkpointer/actor.go", "replica.Refused(err)"),
+	never("refused-checkpoint", "actors/shards/checkpointer/actor.go", "replica.IsRetryable(err)"),
 
 	// And mends of faults that their disks have caused.
-	before("refused-segment", "wal/partlog/refused.go", "for key, l := range s.refused {", "return nil"),
+	before("refused-segment", "wal/partlog/failed_write.go", "for key, l := range s.refused {", "return nil"),
 	{"short-spill", "wal/partlog/spill.go", "if w.refused {", "if w.refused && !ON {"},
 	before("spill-file-lost", "wal/partlog/spill_open.go", "if len(chain)+len(spare) == 0 {", "spare = nil"),
 	before("spill-directory", "wal/partlog/spill_format.go", "if !ok && newer == nil && turnBack(b) {", "if !ok { return spillDirectoryRead{}, nil }"),
-	before("mending-cut-short", "wal/partlog/mend.go", "end = b.BaseOffset()\n\t\tm.end(end)",
+	before("mending-cut-short", "wal/partlog/repair.go", "end = b.BaseOffset()\n\t\tm.end(end)",
 		"m.end(b.BaseOffset()); if err := m.install(); err != nil { return err }; return m.begin(b.BaseOffset())"),
-	never("mending-cut-short", "wal/partlog/mend.go", "old.end > end"),
+	never("mending-cut-short", "wal/partlog/repair.go", "old.end > end"),
 	before("unreadable-file", "wal/partlog/salvage.go", "return &CorruptionError{Path: path,", "return nil"),
 	also("start-without-room", "actors/node/datadir/identity.go", "!vfs.IsFull(err)"),
 	never("quota", "wal/vfs/full.go", "errors.Is(err, syscall.EDQUOT)"),
@@ -67,7 +67,7 @@ var simulated = []switched{
 	before("deleted-key-returns-by-move", "actors/shards/mover/step.go", "return c.splice.Admit(", "return nil"),
 	also("deleted-key-returns-by-move", "actors/node/core/moves.go", "!t.Config.Compacts()"),
 	{"deleted-key-returns", "cluster/replica/held.go", "err == nil && complete", "err == nil && (complete || ON && l.log.View().CleanEnd() <= h.end)"},
-	never("rebuild-interrupted", "wal/partlog/mend.go", "m.rebuildTo > 0 && !l.rebuilding.Load()"),
+	never("rebuild-interrupted", "wal/partlog/repair.go", "m.rebuildTo > 0 && !l.rebuilding.Load()"),
 	{"trimmed-abort", "protocol/batch/aborted.go", "rows[i].LastStable > b.LastOffset()", "rows[i].LastStable > b.LastOffset() || ON && rows[i].LastStable > offset"},
 
 	// What is not given back.

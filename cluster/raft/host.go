@@ -395,7 +395,7 @@ func (h *Host) askIndex(ctx context.Context, shardID uint64, deadline time.Time,
 
 // unheard takes a lack of room for success and notes it for Close.
 func (h *Host) unheard(err error) error {
-	if _, roomless := errors.AsType[*wal.RoomError](err); !roomless {
+	if _, roomless := errors.AsType[*wal.DiskFullError](err); !roomless {
 		return err
 	}
 	h.unsaved.Store(&err)
@@ -403,7 +403,7 @@ func (h *Host) unheard(err error) error {
 }
 
 // Close stops every replica and closes the log store. Proposals still open
-// end with an unknown outcome. It may be called once. A [*wal.RoomError] tells that the disk had
+// end with an unknown outcome. It may be called once. A [*wal.DiskFullError] tells that the disk had
 // no room for the last updates: nobody was told that they are durable.
 func (h *Host) Close() error {
 	h.mu.Lock()

@@ -10,7 +10,7 @@ import (
 
 // These functions serve tools that work on a stopped node. root is its directory for replicas.
 
-// CheckCheckpoint returns an error for which [IsUnsound] holds if a replica's checkpoint is corrupt,
+// CheckCheckpoint returns an error for which [IsCorrupt] holds if a replica's checkpoint is corrupt,
 // or older than the write-ahead log can bridge.
 func CheckCheckpoint(fsys vfs.FS, log Log, root string, shardID, replicaID uint64) error {
 	dir := Dir(root, shardID, replicaID)
@@ -25,7 +25,7 @@ func CheckCheckpoint(fsys vfs.FS, log Log, root string, shardID, replicaID uint6
 // start rebuilds the replica without any of its files.
 func IsReplayable(log Log, shardID, replicaID uint64) (bool, error) {
 	err := reaches(log, notStaged, shardID, replicaID, "", 0)
-	if IsUnsound(err) {
+	if IsCorrupt(err) {
 		return false, nil
 	}
 	return err == nil, err

@@ -72,16 +72,16 @@ type Data struct {
 	opts DataOptions
 	dir  string
 
-	mu          sync.Mutex // apply against capture
-	machine     *shardfsm.Machine
-	store       *partlog.Store
-	result      shardfsm.Result
-	index       uint64 // last applied
-	unborn      bool   // its log is empty, see LoadNew
-	sinceCkpt   int64  // bytes applied since the last capture
-	dueReported bool
-	digests     digests
-	recovering  bool // from a snapshot, or given up doing so: no checkpoint
+	mu           sync.Mutex // apply against capture
+	machine      *shardfsm.Machine
+	store        *partlog.Store
+	result       shardfsm.Result
+	index        uint64 // last applied
+	neverStarted bool   // its log is empty, see LoadNew
+	sinceCkpt    int64  // bytes applied since the last capture
+	dueReported  bool
+	digests      digests
+	recovering   bool // from a snapshot, or given up doing so: no checkpoint
 
 	ckptMu sync.Mutex // one checkpoint at a time; taken before mu
 	ckpt   *checkpoint.Store
@@ -132,7 +132,7 @@ func (d *Data) Load() error {
 // LoadNew loads a replica that Raft has not started yet. It may begin with the files of a former
 // one, which are the beginning of what it is to hold. If they are of no use, it begins without.
 func (d *Data) LoadNew() error {
-	d.unborn = true
+	d.neverStarted = true
 	err := d.Load()
 	if err == nil && !d.diverged.Load() || vfs.IsFull(err) {
 		return err
@@ -207,7 +207,7 @@ func (d *Data) Open(stop <-chan struct{}) (uint64, error) {
 	}
 	d.applied.Store(d.index)
 	close(d.opened)
-	if last := d.opts.Log.LastIndex(d.opts.ShardID, d.opts.ReplicaID); last < d.index && (last > 0 || d.unborn) {
+	if last := d.opts.Log.LastIndex(d.opts.ShardID, d.opts.ReplicaID); last < d.index && (last > 0 || d.neverStarted) {
 		// It began with the files of a former replica, and its own log is not that far
 		// yet: Apply passes over what comes before the index.
 		return d.opts.Log.Snapshot(d.opts.ShardID, d.opts.ReplicaID).Index, nil
@@ -474,7 +474,7 @@ func (d *Data) IdleLimit(beforeMs, latestMs int64, keep int) (int64, bool) {
 // Checkpoint makes the present state durable, lets the write-ahead log go
 // below it and returns its index, or 0 while the state is being replaced. It
 // blocks for the time that takes, beside applies. An error is fatal for the node
-// (R12), unless the disk [Refused] something: then the next one tries again.
+// (R12), unless the disk [IsRetryable] something: then the next one tries again.
 func (d *Data) Checkpoint(ctx context.Context) (uint64, error) {
 	select {
 	case <-d.opened:

@@ -74,7 +74,7 @@ func (d *Data) recover(r io.Reader, stop <-chan struct{}) error {
 
 // saveAll makes the whole state durable, which does not change meanwhile.
 func (d *Data) saveAll(ctx context.Context) error {
-	return AwaitRoom(ctx, &d.opts.Logger, func() error {
+	return AwaitSpace(ctx, &d.opts.Logger, func() error {
 		d.mu.Lock()
 		records := d.records(d.machine.IDs())
 		flush := d.store.BeginFlush()
@@ -141,7 +141,7 @@ func (f *filling) run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return raft.ErrStopped
 		}
-		if err := AwaitRoom(ctx, &f.d.opts.Logger, f.d.store.Relieve); err != nil {
+		if err := AwaitSpace(ctx, &f.d.opts.Logger, f.d.store.Relieve); err != nil {
 			return err
 		}
 		if err := f.take(s); err != nil {

@@ -105,7 +105,7 @@ func (m *Meta) recover(ctx context.Context, r io.Reader) error {
 	if fresh.Image().Version() > index {
 		return damaged("metadata", fmt.Errorf("state of index %d in a snapshot at %d", fresh.Image().Version(), index))
 	}
-	if err := AwaitRoom(ctx, &m.opts.Logger, func() error {
+	if err := AwaitSpace(ctx, &m.opts.Logger, func() error {
 		return m.ckpt.Save(index, true, slices.Values([]checkpoint.Record{
 			{Key: shardRecord, Value: records[shardRecord]}, {Key: sessionsRecord, Value: records[sessionsRecord]},
 		}))

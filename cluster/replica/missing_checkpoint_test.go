@@ -74,7 +74,7 @@ func (installed) Snapshot(uint64, uint64) wal.SnapshotRecord {
 // Goal: what a snapshot has brought must be in the checkpoint, or still with Raft: the log never had it.
 func TestWhatASnapshotBroughtMustBeSomewhere(t *testing.T) {
 	unsound := func(checkpoint uint64, staged bool) bool {
-		return IsUnsound(reaches(installed{}, func(uint64, uint64) bool { return staged }, 3, 1, "/data", checkpoint))
+		return IsCorrupt(reaches(installed{}, func(uint64, uint64) bool { return staged }, 3, 1, "/data", checkpoint))
 	}
 	require.False(t, unsound(40, false))
 	require.False(t, unsound(0, true))

@@ -235,7 +235,7 @@ func storageFailure(err error) error {
 		"and start it with an empty data directory: it is filled from them"
 	if _, corrupt := errors.AsType[*wal.CorruptionError](err); corrupt {
 		err = fmt.Errorf("%w; %s; on a single node, restore a copy of the data directory, or start with an empty one and run 'chronik restore'", err, rejoin)
-	} else if replica.IsUnsound(err) {
+	} else if replica.IsCorrupt(err) {
 		err = fmt.Errorf("%w; on a single node, run 'chronik doctor repair --data-dir DIRECTORY', which keeps the other shards; %s", err, rejoin)
 	}
 	return &exitError{broker.ExitStorage, fmt.Errorf("storage failure: %w", err)}

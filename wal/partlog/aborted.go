@@ -141,7 +141,7 @@ func (f *layout) cleanPrefix() (end int64) {
 type lineage struct {
 	forgotten int64
 	emptied   uint64
-	mended    int64 // generation of the newest segment that was written anew and is not clean at all
+	repaired  int64 // generation of the newest segment that was written anew and is not clean at all
 }
 
 func (l *Log) lineage() lineage {
@@ -150,7 +150,7 @@ func (l *Log) lineage() lineage {
 	if v.files != nil {
 		for i := range v.files.segs {
 			if seg := &v.files.segs[i]; seg.cleanEnd() == seg.base {
-				is.mended = max(is.mended, seg.compacted.generation)
+				is.repaired = max(is.repaired, seg.compacted.generation)
 			}
 		}
 	}

@@ -161,7 +161,7 @@ func TestR24MendRejectsCompactedLogs(t *testing.T) {
 			local.purge()
 			bad = local.s.Log(1).View().files.segs[0]
 		}
-		_, err := local.s.Log(1).Mend(t.Context(), []Range{{bad.base, bad.end}}, chunksOf(peer.s.Log(1), "peer"), nil)
+		_, err := local.s.Log(1).Repair(t.Context(), []Range{{bad.base, bad.end}}, chunksOf(peer.s.Log(1), "peer"), nil)
 		require.ErrorIs(t, err, ErrCompacted, purged)
 		local.check()
 	}

@@ -21,7 +21,7 @@
 // SetStable and AdvanceStart; Replace and Settle, too, when the state is taken
 // from another replica. One background goroutine calls Flush.Run and
 // then, when the checkpoint is durable, Flush.Commit and Sweep. Others may call
-// Log.Clean, Log.Verify and Log.Mend. Everything on [View],
+// Log.Clean, Log.Verify and Log.Repair. Everything on [View],
 // and Store.Log, Pin, Log.View, may be called from anywhere.
 //
 // # How readers need no lock
@@ -64,19 +64,19 @@
 // cut. Data is deterministic: whatever a file holds below the checkpointed
 // end is right, also if a flush put it there that did not get to its
 // checkpoint. That is why open needs no list of files, and why what a refused write
-// leaves behind must go before the next checkpoint (refused.go).
+// leaves behind must go before the next checkpoint (failed_write.go).
 //
 // The cleaner ([Log.Clean]) rewrites segments below the checkpoint. The new file
 // is durable before it gets its name, which says what it replaces; the old
 // files go after the name is durable. Open takes the newest file for every
-// offset and deletes the others. [Log.Mend] and [Log.Rebuild] install another
+// offset and deletes the others. [Log.Repair] and [Log.Rebuild] install another
 // replica's data in the same way. copy.go says when parts of two replicas' logs may be joined.
 //
 // # Damage
 //
 // Wrong bytes, missing files and what the disk does not give are damage of the
 // partitions in there ([CorruptionError]), never an error of a flush. What is sound
-// moves on around them and leaves a hole that reads report, until [Log.Mend] fills it.
+// moves on around them and leaves a hole that reads report, until [Log.Repair] fills it.
 //
 // Indexes are hints without a checksum; see the comment in index.go. Batches
 // read from files are checked for their order, their leader epoch and their

@@ -73,7 +73,7 @@ func faultWorkload(r *rig) (final bool) {
 			if files := l.View().files; err == nil && round%2 == 1 && files != nil && len(files.segs) > 1 {
 				// What another replica has takes the place of what is here.
 				seg := files.segs[0]
-				_, err = l.Mend(r.t.Context(), []Range{{seg.base, seg.end}}, sourceOf(r.live[id]), nil)
+				_, err = l.Repair(r.t.Context(), []Range{{seg.base, seg.end}}, sourceOf(r.live[id]), nil)
 			}
 			if errors.Is(err, ErrSync) {
 				return true
@@ -211,7 +211,7 @@ func refuseAtRandom(t *testing.T, seed uint64) {
 			if files := r.s.Log(id).View().files; files != nil && len(files.segs) > 0 {
 				i := rng.IntN(len(files.segs))
 				to := files.segs[min(len(files.segs)-1, i+rng.IntN(3))]
-				r.s.Log(id).Mend(t.Context(), []Range{{files.segs[i].base, to.end}}, sourceOf(r.live[id]), nil) // may be refused
+				r.s.Log(id).Repair(t.Context(), []Range{{files.segs[i].base, to.end}}, sourceOf(r.live[id]), nil) // may be refused
 			}
 		case 10:
 			r.s.Log(anyID()).Reclaim(t.Context(), nil) // may be refused

@@ -569,7 +569,7 @@ func TestDamagedKeptSegmentIsMended(t *testing.T) {
 				require.NoError(t, err)
 				require.NotNil(t, found.Damage)
 				require.NotNil(t, l.Damage())
-				_, err = l.Mend(t.Context(), found.Bad, sourceOf(m), nil)
+				_, err = l.Repair(t.Context(), found.Bad, sourceOf(m), nil)
 				require.NoError(t, err)
 				found, err = l.Verify(t.Context(), nil)
 				require.NoError(t, err)

@@ -29,7 +29,7 @@ type Log struct {
 	captured atomic.Int64
 	damage   atomic.Pointer[CorruptionError]
 	refusals atomic.Int32 // reads that the disk refused since it was healed, see judge
-	mending  atomic.Bool  // one Mend at a time
+	inRepair atomic.Bool  // one Repair at a time
 	// emptied counts how often another replica's state took the log's place. Written under
 	// the writer lock.
 	emptied atomic.Uint64

@@ -15,8 +15,8 @@ const rebuildingName = "rebuilding"
 var errPartlyRebuilt = errors.New("the rebuild from another replica has not completed")
 
 // Rebuild replaces everything that files hold below the last checkpoint with one replica's data.
-// It is the repair for a log that [Log.Mend] rejects with [ErrCompacted]. bad is what [Log.Verify]
-// found and is not empty. The errors are those of Mend; ErrCompacted means that the source removed
+// It is the repair for a log that [Log.Repair] rejects with [ErrCompacted]. bad is what [Log.Verify]
+// found and is not empty. The errors are those of Repair; ErrCompacted means that the source removed
 // tombstones during the copy. Any goroutine.
 func (l *Log) Rebuild(ctx context.Context, bad []Range, source Source, pace func(ctx context.Context, bytes int) error) (int64, error) {
 	return l.repair(ctx, source, pace, func(r *repairing) error {

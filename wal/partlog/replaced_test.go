@@ -136,7 +136,7 @@ func TestMendingBesideCleaningAndPowerLoss(t *testing.T) {
 		return Chunk{Batches: m.read(from, 1<<20, true, to), Next: to}, err
 	}
 	second := l.View().files.segs[1]
-	_, _ = l.Mend(context.Background(), []Range{{second.base, second.end}}, peer, nil) // ErrChanged
+	_, _ = l.Repair(context.Background(), []Range{{second.base, second.end}}, peer, nil) // ErrChanged
 	checkLog(t, l, m, 1000)
 	disk.Crash()
 
@@ -211,7 +211,7 @@ func TestMendedDamageDoesNotComeBack(t *testing.T) {
 	disk := vfs.NewMem(1)
 	s, m, other := sharingASpillFile(t, testOptions(disk))
 	damageSpilled(t, disk, s)
-	_, err := s.Log(1).Mend(t.Context(), []Range{{0, m.end}}, m.help, nil)
+	_, err := s.Log(1).Repair(t.Context(), []Range{{0, m.end}}, m.help, nil)
 	require.NoError(t, err)
 	s.Close()
 
@@ -236,7 +236,7 @@ func TestLostSegmentBehindARewrittenOne(t *testing.T) {
 	path := func(i int) string { return s.path(l.segmentKey(&segs[i])) }
 	second, err := vfs.ReadFile(disk, path(1))
 	require.NoError(t, err)
-	_, err = l.Mend(t.Context(), []Range{{0, 4}}, m.help, nil)
+	_, err = l.Repair(t.Context(), []Range{{0, 4}}, m.help, nil)
 	require.NoError(t, err)
 	s.Close()
 	require.NoError(t, vfs.ReplaceFile(disk, path(1), second))

@@ -76,7 +76,7 @@ type writerState struct {
 	leaving       []*spillFile     // needed by nothing, and not removed yet
 	unreadSpills  []int64          // numbers of those whose directory could not be read
 	bufs          [][]byte         // scratch
-	refused       map[fileKey]*Log // segments to clear, see refused.go
+	refused       map[fileKey]*Log // segments to clear, see failed_write.go
 	syncFiles     map[fileKey]*cachedFile
 	syncPaths     map[string]struct{}
 	syncDirs      map[string]struct{}

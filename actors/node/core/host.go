@@ -155,9 +155,9 @@ func (n *Node) startReplica(data *replica.Data, start *raft.ShardConfig) error {
 	if fresh {
 		load = data.LoadNew
 	}
-	err := replica.AwaitRoom(n.Living, &n.Logger, load)
+	err := replica.AwaitSpace(n.Living, &n.Logger, load)
 	if err == nil {
-		err = replica.AwaitRoom(n.Living, &n.Logger, func() error { return n.Raft.StartShard(*start, func() raft.StateMachine { return data }) })
+		err = replica.AwaitSpace(n.Living, &n.Logger, func() error { return n.Raft.StartShard(*start, func() raft.StateMachine { return data }) })
 	}
 	if errors.Is(err, context.Canceled) || err != nil && n.Options.EndsFor(id, err) {
 		return nil // the node stops

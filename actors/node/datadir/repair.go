@@ -114,7 +114,7 @@ func (s *stopped) planRepair() ([]RepairedShard, error) {
 // checkReplica returns what this node alone could do about a replica, nil if its checkpoint is intact.
 func (s *stopped) checkReplica(shardID, replicaID uint64) (*RepairedShard, error) {
 	problem := replica.CheckCheckpoint(s.fsys, s.wal, filepath.Join(s.dir, replicasDir), shardID, replicaID)
-	if !replica.IsUnsound(problem) {
+	if !replica.IsCorrupt(problem) {
 		return nil, problem
 	}
 	r := &RepairedShard{Shard: shardID, Replica: replicaID, Problem: problem.Error(), Action: RepairReset, Lost: []string{}}

@@ -166,7 +166,7 @@ func (l *Life) withoutLog(ctx context.Context, err error) error {
 // StartsAnewFor ends the node if a replica cannot be loaded for want of sound files that others may
 // have. It returns false if that is not so.
 func (l *Life) StartsAnewFor(id raft.Stored, err error) bool {
-	if !replica.IsUnsound(err) || l.isAlone() {
+	if !replica.IsCorrupt(err) || l.isAlone() {
 		return false
 	}
 	u := l.Dir.Unsound(id, err)

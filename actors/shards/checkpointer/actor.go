@@ -272,11 +272,11 @@ func (a *Actor) start(ctx *runtime.Context) {
 // that failed may begin another beside it, which the replica has to bear.
 func (a *Actor) job(id uint64, s Shard, pressed bool, begin time.Time) {
 	index, err := s.Checkpoint(a.ctx)
-	if replica.LacksRoom(err) && a.opts.Reserve.Spend() {
+	if replica.IsDiskFull(err) && a.opts.Reserve.Spend() {
 		index, err = s.Checkpoint(a.ctx)
 	}
 	switch {
-	case replica.Refused(err):
+	case replica.IsRetryable(err):
 		a.self.Send(finished{of: a, shardID: id, refused: err, pressed: pressed})
 		return
 	case err != nil:
@@ -299,7 +299,7 @@ func (a *Actor) job(id uint64, s Shard, pressed bool, begin time.Time) {
 	if sweeper, ok := s.(Sweeper); ok {
 		unswept = sweeper.Sweep(a.ctx)
 	}
-	if unswept != nil && !replica.Refused(unswept) {
+	if unswept != nil && !replica.IsRetryable(unswept) {
 		if a.ctx.Err() == nil {
 			a.opts.Fatal(unswept)
 		}

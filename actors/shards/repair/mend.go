@@ -64,7 +64,7 @@ func mendFrom(ctx context.Context, l *partlog.Log, bad []partlog.Range, peers []
 		})
 	}
 	for i := len(bad) - 1; i >= 0 && err == nil; i-- { // each may come from another peer
-		err = with(l.Mend, bad[i:i+1])
+		err = with(l.Repair, bad[i:i+1])
 	}
 	if errors.Is(err, partlog.ErrCompacted) {
 		err = with(l.Rebuild, bad)

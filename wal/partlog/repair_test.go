@@ -44,7 +44,7 @@ func repair(t *testing.T, l *Log, source Source) (mended int64) {
 		if l.Damage() == nil {
 			t.Fatal("damage was not reported")
 		}
-		n, err := l.Mend(t.Context(), found.Bad, source, nil)
+		n, err := l.Repair(t.Context(), found.Bad, source, nil)
 		if errors.Is(err, ErrCompacted) {
 			n, err = l.Rebuild(t.Context(), found.Bad, source, nil)
 		}
@@ -198,7 +198,7 @@ func TestR10CrashWhileMending(t *testing.T) {
 				}
 				fault.CrashAt(k)
 				if found, err := x.s.Log(1).Verify(t.Context(), nil); err == nil {
-					x.s.Log(1).Mend(t.Context(), found.Bad, sourceOf(x.live[1]), nil)
+					x.s.Log(1).Repair(t.Context(), found.Bad, sourceOf(x.live[1]), nil)
 				}
 				x.s.Close()
 				crashed := fault.Crashed()
@@ -256,7 +256,7 @@ func TestMendRefusesWhatDoesNotFit(t *testing.T) {
 			return Chunk{Batches: []byte("garbage"), Next: to}, nil
 		},
 	} {
-		if _, err := l.Mend(t.Context(), found.Bad, source, nil); !errors.Is(err, ErrUnfit) {
+		if _, err := l.Repair(t.Context(), found.Bad, source, nil); !errors.Is(err, ErrUnfit) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if again, err := l.Verify(t.Context(), nil); err != nil || again.Damage == nil || l.Damage() == nil {
@@ -264,13 +264,13 @@ func TestMendRefusesWhatDoesNotFit(t *testing.T) {
 		}
 	}
 	for _, path := range listFiles(t, mem, "/data/s1/r1/p1") {
-		if strings.HasSuffix(path, mendingSuffix) {
+		if strings.HasSuffix(path, repairSuffix) {
 			t.Fatalf("%s is left", filepath.Base(path))
 		}
 	}
 	end := x.live[1].end
 	x.append(1, 2, 100, 0)
-	if _, err := l.Mend(t.Context(), []Range{{From: end, To: end + 1}}, good, nil); !errors.Is(err, ErrNotCheckpointed) {
+	if _, err := l.Repair(t.Context(), []Range{{From: end, To: end + 1}}, good, nil); !errors.Is(err, ErrNotCheckpointed) {
 		t.Fatal(err)
 	}
 	repair(t, l, good)
@@ -323,7 +323,7 @@ func TestMendBesideEverything(t *testing.T) {
 				if err == nil && found.Damage == nil && l.Heal(known) {
 					return
 				}
-				l.Mend(context.Background(), found.Bad, sourceOf(source), nil) // what fails is tried again
+				l.Repair(context.Background(), found.Bad, sourceOf(source), nil) // what fails is tried again
 			}
 		}()
 		for range 5 {
@@ -451,7 +451,7 @@ func TestMendingThatEndsEarlyLosesNothing(t *testing.T) {
 		}
 		return Chunk{Batches: m.batches[from], Next: from + 1}, nil
 	}
-	if _, err := l.Mend(context.Background(), []Range{{0, 12}}, peer, nil); err == nil {
+	if _, err := l.Repair(context.Background(), []Range{{0, 12}}, peer, nil); err == nil {
 		t.Fatal("the partition was mended")
 	}
 	checkLog(t, l, m, 1000)

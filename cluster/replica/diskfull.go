@@ -13,34 +13,34 @@ import (
 	"chronik/wal/vfs"
 )
 
-// LacksRoom tells if a checkpoint failed only because the disk was full. An fsync that
+// IsDiskFull tells if a checkpoint failed only because the disk was full. An fsync that
 // failed is something else, whatever it says: what was written before may be lost (R12).
-func LacksRoom(err error) bool { return vfs.IsFull(err) && Refused(err) }
+func IsDiskFull(err error) bool { return vfs.IsFull(err) && IsRetryable(err) }
 
-// Refused tells if a checkpoint failed only because the disk did not do something. Nothing
+// IsRetryable tells if a checkpoint failed only because the disk did not do something. Nothing
 // was lost by that, and the next one may succeed.
-func Refused(err error) bool {
+func IsRetryable(err error) bool {
 	var unsynced *checkpoint.SyncError
 	var errno syscall.Errno
 	return errors.As(err, &errno) && !errors.Is(err, partlog.ErrSync) && !errors.As(err, &unsynced)
 }
 
-// roomPause is the time between two attempts on a full disk.
-const roomPause = time.Second
+// diskFullPause is the time between two attempts on a full disk.
+const diskFullPause = time.Second
 
-// AwaitRoom repeats what the disk has no room for until it has, or ctx ends. Who ended the
+// AwaitSpace repeats what the disk has no room for until it has, or ctx ends. Who ended the
 // node for it would have it end again at each start, and nobody could delete anything there.
-func AwaitRoom(ctx context.Context, log *zerolog.Logger, try func() error) error {
+func AwaitSpace(ctx context.Context, log *zerolog.Logger, try func() error) error {
 	err := try()
-	if !LacksRoom(err) {
+	if !IsDiskFull(err) {
 		return err
 	}
 	log.Warn().Err(err).Msg("the disk is full: a replica waits for room before it can begin")
-	for LacksRoom(err) {
+	for IsDiskFull(err) {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(roomPause):
+		case <-time.After(diskFullPause):
 			err = try()
 		}
 	}

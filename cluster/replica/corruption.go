@@ -9,9 +9,9 @@ import (
 	"chronik/wal/checkpoint"
 )
 
-// IsUnsound tells if an error of Load says that files of the replica are damaged or missing, which
+// IsCorrupt tells if an error of Load says that files of the replica are damaged or missing, which
 // is beyond repair without another replica.
-func IsUnsound(err error) bool {
+func IsCorrupt(err error) bool {
 	_, damaged := errors.AsType[*checkpoint.CorruptionError](err)
 	return damaged || errors.Is(err, wal.ErrNotRetained)
 }

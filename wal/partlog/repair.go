@@ -10,11 +10,11 @@ import (
 	"chronik/protocol/batch"
 )
 
-// mendingSuffix marks a file that Mend has not finished. Open deletes it, as
+// repairSuffix marks a file that Repair has not finished. Open deletes it, as
 // every name that it does not know.
-const mendingSuffix = ".mending"
+const repairSuffix = ".mending"
 
-// Errors of [Log.Mend].
+// Errors of [Log.Repair].
 var (
 	// ErrNotCheckpointed is returned for offsets at or above the end in the last
 	// checkpoint: an open would cut them. So it is for those below a log start that no
@@ -32,7 +32,7 @@ var (
 // one that holds from on, none that reaches to.
 type Source func(ctx context.Context, from, to int64) (Chunk, error)
 
-// Mend replaces what [Log.Verify] found bad with batches from another replica, and keeps the rest
+// Repair replaces what [Log.Verify] found bad with batches from another replica, and keeps the rest
 // of the log. Each batch is checked like one that is read. New segments are durable before they
 // get their names, and the names say what they replace: a crash leaves the old ones or the new
 // ones. It pauses after writing as pace says. It returns the bytes written. The partition stays
@@ -41,7 +41,7 @@ type Source func(ctx context.Context, from, to int64) (Chunk, error)
 // It returns [ErrCompacted] if the replacement or the log behind it lacks records; the log then
 // needs [Log.Rebuild]. The other errors are those above, [ErrDropped], [ErrClosed], those of source
 // and of the file system. Any goroutine; of two concurrent calls one gets ErrChanged.
-func (l *Log) Mend(ctx context.Context, bad []Range, source Source, pace func(ctx context.Context, bytes int) error) (int64, error) {
+func (l *Log) Repair(ctx context.Context, bad []Range, source Source, pace func(ctx context.Context, bytes int) error) (int64, error) {
 	return l.repair(ctx, source, pace, func(r *repairing) error {
 		if l.rebuilding.Load() {
 			return ErrCompacted
@@ -56,21 +56,21 @@ func (l *Log) Mend(ctx context.Context, bad []Range, source Source, pace func(ct
 	})
 }
 
-// repairing is one call of Mend or Rebuild.
+// repairing is one call of Repair or Rebuild.
 type repairing struct {
 	pass      cleanPass
 	source    Source
 	splice    Splice
-	rebuildTo int64 // end of what a rebuild replaces; 0 in Mend
+	rebuildTo int64 // end of what a rebuild replaces; 0 in Repair
 	wrote     int64
 }
 
 // repair runs one repair at a time and returns the bytes that it wrote.
 func (l *Log) repair(ctx context.Context, source Source, pace func(context.Context, int) error, run func(*repairing) error) (int64, error) {
-	if !l.mending.CompareAndSwap(false, true) {
+	if !l.inRepair.CompareAndSwap(false, true) {
 		return 0, fmt.Errorf("partition %d: %w: it is being repaired", l.id, ErrChanged)
 	}
-	defer l.mending.Store(false)
+	defer l.inRepair.Store(false)
 	r := &repairing{pass: cleanPass{ctx: ctx, s: l.store, l: l, emptied: l.emptied.Load(), opts: Cleaning{Pace: pace}}, source: source}
 	if err := run(r); err != nil {
 		return r.wrote, fmt.Errorf("partition %d: %w", l.id, err)
@@ -88,7 +88,7 @@ func (r *repairing) replace(part Range) error {
 	case part.To > l.ckptEnd.Load(), part.From < r.pass.v.logStart && l.ckptStart.Load() < r.pass.v.logStart:
 		err = ErrNotCheckpointed
 	default:
-		m := mending{repairing: r, r: part, limit: s.opts.rolling(l.id).Bytes}
+		m := rangeRepair{repairing: r, r: part, limit: s.opts.rolling(l.id).Bytes}
 		err = m.run()
 	}
 	if err != nil {
@@ -104,8 +104,8 @@ func (l *Log) Heal(damage *CorruptionError) bool {
 	return l.damage.CompareAndSwap(damage, nil)
 }
 
-// mending is the replacement of one run of offsets.
-type mending struct {
+// rangeRepair is the replacement of one run of offsets.
+type rangeRepair struct {
 	*repairing
 	r     Range
 	limit int64 // bytes of a segment
@@ -115,7 +115,7 @@ type mending struct {
 	w     *cleanWriter
 }
 
-func (m *mending) run() error {
+func (m *rangeRepair) run() error {
 	err := m.freeze()
 	if err == nil {
 		err = m.checkRest()
@@ -133,7 +133,7 @@ func (m *mending) run() error {
 
 // checkRest verifies that the local log behind the replaced offsets may follow another replica's
 // data (R24).
-func (m *mending) checkRest() error {
+func (m *rangeRepair) checkRest() error {
 	rest := m.pass.l.Freeze()
 	rest.view.repairing = true
 	complete, err := rest.CompleteFrom(max(m.r.To, m.rebuildTo))
@@ -148,7 +148,7 @@ func (m *mending) checkRest() error {
 
 // freeze notes the segments that are replaced and has the last one not appended
 // to any more.
-func (m *mending) freeze() error {
+func (m *rangeRepair) freeze() error {
 	s, l := m.pass.s, m.pass.l
 	s.wmu.Lock()
 	defer s.wmu.Unlock()
@@ -178,7 +178,7 @@ func (m *mending) freeze() error {
 }
 
 // fill writes what the source has of the run.
-func (m *mending) fill() error {
+func (m *rangeRepair) fill() error {
 	if err := m.begin(m.r.From); err != nil {
 		return err
 	}
@@ -219,8 +219,8 @@ func (m *mending) fill() error {
 }
 
 // admit checks that a chunk, whose batches end at low, may follow what is before it. Nothing of it is
-// served yet: Mend installs at the end, and a log is offline until its rebuild is complete.
-func (m *mending) admit(from, low int64, c Chunk) error {
+// served yet: Repair installs at the end, and a log is offline until its rebuild is complete.
+func (m *rangeRepair) admit(from, low int64, c Chunk) error {
 	if low > c.Next {
 		return fmt.Errorf("%w: a chunk that ends at %d has offsets up to %d", ErrUnfit, c.Next, low)
 	}
@@ -236,7 +236,7 @@ func (m *mending) admit(from, low int64, c Chunk) error {
 // add writes a batch that must not begin below low. One without records that
 // reaches out of the run stands for offsets that compaction has emptied: they
 // may as well be missing.
-func (m *mending) add(b batch.Batch, low int64) error {
+func (m *rangeRepair) add(b batch.Batch, low int64) error {
 	if (b.BaseOffset() < low || b.LastOffset() >= m.r.To) && b.NumRecords() == 0 {
 		return nil
 	}
@@ -254,7 +254,7 @@ func (m *mending) add(b batch.Batch, low int64) error {
 
 // roll begins a segment before b if the last one is full. A rebuild also ends one where an old
 // segment ends and installs what it has, so that it needs little additional disk space.
-func (m *mending) roll(b batch.Batch, low int64) error {
+func (m *rangeRepair) roll(b batch.Batch, low int64) error {
 	x := &m.w.x
 	if x.size == 0 {
 		return nil
@@ -281,23 +281,23 @@ func (m *mending) roll(b batch.Batch, low int64) error {
 	return m.begin(end)
 }
 
-func (m *mending) begin(base int64) error {
+func (m *rangeRepair) begin(base int64) error {
 	if err := m.pass.s.opts.FS.MkdirAll(m.pass.s.partitionDir(m.pass.l.id)); err != nil {
 		return err
 	}
-	w, err := newCleanWriter(&m.pass, base, mendingSuffix)
+	w, err := newCleanWriter(&m.pass, base, repairSuffix)
 	m.w = w
 	return err
 }
 
 // end finishes a segment.
-func (m *mending) end(offset int64) {
+func (m *rangeRepair) end(offset int64) {
 	m.w.end = offset
 	m.done, m.w = append(m.done, m.w), nil
 }
 
 // install puts the segments that are done into the place of what begins in their offsets.
-func (m *mending) install() error {
+func (m *rangeRepair) install() error {
 	s, l := m.pass.s, m.pass.l
 	s.cleanMu.Lock()
 	defer s.cleanMu.Unlock()
@@ -335,7 +335,7 @@ func (m *mending) install() error {
 // insert returns a layout with new segments in the place of the old ones, which
 // must be among was, and of the front of the spill chain that begin in their
 // offsets. It returns false if something else is there.
-func (m *mending) insert(v *View, by []segment) (next *layout, doomed []segment, ok bool) {
+func (m *rangeRepair) insert(v *View, by []segment) (next *layout, doomed []segment, ok bool) {
 	l, base, end := m.pass.l, by[0].base, by[len(by)-1].end
 	if v.files == nil || !v.files.loaded || end > v.fileEnd {
 		return nil, nil, false

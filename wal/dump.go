@@ -83,7 +83,7 @@ func Dump(fsys vfs.FS, dir string, fn func(DumpRecord) error) error {
 		}
 	}
 	if !found {
-		return fmt.Errorf("%s holds no write-ahead log", dir)
+		return fmt.Errorf("%s contains no write-ahead log", dir)
 	}
 	return nil
 }

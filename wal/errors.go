@@ -10,7 +10,7 @@ var (
 	ErrClosed = errors.New("wal: closed")
 	// ErrDiskHung is given to Options.OnFatal when one write with its fsync
 	// took longer than Options.FsyncLimit.
-	ErrDiskHung = errors.New("wal: disk does not answer")
+	ErrDiskHung = errors.New("wal: disk is not responding")
 	// ErrNotRetained is returned by ReadEntries when a part of the range is
 	// not in the log: released, replaced by a snapshot, or never written.
 	ErrNotRetained = errors.New("wal: entries are not in the log")
@@ -28,7 +28,9 @@ var (
 type DiskFullError struct{ Err error }
 
 // Error implements error.
-func (e *DiskFullError) Error() string { return "the disk has no room for the log: " + e.Err.Error() }
+func (e *DiskFullError) Error() string {
+	return "no disk space for the write-ahead log: " + e.Err.Error()
+}
 
 // Unwrap returns what the disk said.
 func (e *DiskFullError) Unwrap() error { return e.Err }
@@ -43,7 +45,7 @@ type CorruptionError struct {
 
 // Error implements error.
 func (e *CorruptionError) Error() string {
-	return fmt.Sprintf("wal: %s is damaged at offset %d: %v", e.Path, e.Offset, e.Err)
+	return fmt.Sprintf("wal: %s is corrupt at byte %d: %v", e.Path, e.Offset, e.Err)
 }
 
 // Unwrap returns the cause.
@@ -58,5 +60,5 @@ type VersionError struct {
 
 // Error implements error.
 func (e *VersionError) Error() string {
-	return fmt.Sprintf("wal: %s has format version %d, this program reads up to %d", e.Path, e.Found, e.Supported)
+	return fmt.Sprintf("wal: %s has format version %d, this binary supports up to %d: use a newer chronik", e.Path, e.Found, e.Supported)
 }

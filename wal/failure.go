@@ -43,7 +43,7 @@ func (f *failure) fail(err error) {
 		close(f.reported)
 		return
 	}
-	f.log.Error().Err(err).Msg("log failed, nothing is acknowledged any more")
+	f.log.Error().Err(err).Msg("write-ahead log failed; no further writes will be acknowledged")
 	f.notify()
 	go func() {
 		defer close(f.reported)

@@ -23,13 +23,13 @@ var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 	fileMagic  = [8]byte{'C', 'H', 'R', 'W', 'A', 'L', '0', '1'}
 
-	errNoRecord   = errors.New("no record here")
-	errBadHeader  = errors.New("record header does not match its checksum")
-	errBadBody    = errors.New("record body does not match its checksum")
-	errBadCommand = errors.New("command does not match its checksum")
-	errBadEntry   = errors.New("entry header does not match its checksum")
+	errNoRecord   = errors.New("no record at this position")
+	errBadHeader  = errors.New("record header checksum mismatch")
+	errBadBody    = errors.New("record body checksum mismatch")
+	errBadCommand = errors.New("command checksum mismatch")
+	errBadEntry   = errors.New("entry header checksum mismatch")
 	errBadPayload = errors.New("record body is malformed")
-	errBadFile    = errors.New("file header is missing or damaged")
+	errBadFile    = errors.New("file header is missing or corrupt")
 )
 
 // recordKind says what a record holds. Values are on disk: never renumber.

@@ -78,7 +78,7 @@ func TestFullDiskHasFreeBytes(t *testing.T) {
 			s.spares.retry()
 			eventually(t, "the disk has room", func() bool { return s.DiskState() == DiskOK })
 			eventually(t, "spares are ready again", func() bool { return s.Stats().SpareFiles == 2 })
-			require.Equal(t, 1, lines.count("no further log file"))
+			require.Equal(t, 1, lines.count("cannot prepare a write-ahead log file"))
 			require.Equal(t, 2, lines.count("disk state changed"))
 			require.Zero(t, f.n.Load())
 			require.NoError(t, s.Close())

@@ -110,4 +110,4 @@ func (p *spares) recycleSeq() (seq uint64, ok bool) {
 }
 
 // errKept tells that somebody has kept a file that the log has released.
-var errKept = errors.New("wal: released file was kept")
+var errKept = errors.New("wal: released file has another hard link")

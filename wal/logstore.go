@@ -179,7 +179,7 @@ func (s *LogStore) encodeUpdate(r *request, u *pb.Update) error {
 	}
 	rep.mu.RUnlock()
 	if !ok {
-		return fmt.Errorf("save entries of shard %d replica %d from %d on, last is %d: %w",
+		return fmt.Errorf("save entries of shard %d replica %d from index %d, last saved index is %d: %w",
 			u.ShardID, u.ReplicaID, entries[0].Index, last, ErrEntryGap)
 	}
 	r.reserve(updateBufferSize(entries, len(snapshot)))
@@ -319,7 +319,7 @@ func (s *LogStore) ImportSnapshot(snapshot pb.Snapshot, replicaID uint64) error 
 		return err
 	}
 	if pb.IsEmptySnapshot(snapshot) || snapshot.Type == pb.UnknownStateMachine {
-		return errors.New("wal: import of a snapshot without index or type")
+		return errors.New("wal: cannot import a snapshot without an index or type")
 	}
 	bootstrap := pb.Bootstrap{Join: true, Type: snapshot.Type}
 	r := s.request()

@@ -28,22 +28,22 @@ type metrics struct {
 func newMetrics(s *LogStore) *metrics {
 	seconds := prometheus.ExponentialBuckets(50e-6, 2, 18)
 	m := &metrics{
-		writeSeconds: histogram("write_seconds", "Time of one vector write that an fsync of its own follows.", seconds),
-		syncSeconds:  histogram("fsync_seconds", "Time of one fsync, with the write before it if one call does both, as up to 256 KiB.", seconds),
-		requests:     histogram("batch_requests", "Requests that shared one fsync.", prometheus.LinearBuckets(1, 1, 16)),
-		records:      counter("records_total", "Records written."),
-		bytes:        counter("written_bytes_total", "Bytes of records written."),
-		readBytes:    counter("read_bytes_total", "Bytes read to serve entries that were not cached."),
-		released:     counter("released_files_total", "Files that were given back for recycling or removal."),
-		corruptions:  counter("corruptions_total", "Replicas whose entries were found damaged."),
-		diskFree:     gauge("disk_free_bytes", "Free space of the disk that holds the log."),
-		diskState:    gauge("disk_nearly_full", "1 while the disk is nearly full."),
+		writeSeconds: histogram("write_seconds", "Duration of write-ahead log writes that are followed by a separate fsync.", seconds),
+		syncSeconds:  histogram("fsync_seconds", "Duration of write-ahead log fsyncs. Includes the write when both are issued together, which applies to writes of up to 256 KiB.", seconds),
+		requests:     histogram("batch_requests", "Number of write requests per write-ahead log fsync.", prometheus.LinearBuckets(1, 1, 16)),
+		records:      counter("records_total", "Records written to the write-ahead log."),
+		bytes:        counter("written_bytes_total", "Bytes of records written to the write-ahead log."),
+		readBytes:    counter("read_bytes_total", "Bytes read from the write-ahead log for Raft entries that were not cached."),
+		released:     counter("released_files_total", "Write-ahead log files released for reuse or removal."),
+		corruptions:  counter("corruptions_total", "Replicas whose Raft entries were found to be corrupt."),
+		diskFree:     gauge("disk_free_bytes", "Free space on the disk that holds the write-ahead log."),
+		diskState:    gauge("disk_nearly_full", "1 if the disk that holds the write-ahead log is nearly full, otherwise 0."),
 	}
 	files := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Namespace: "chronik", Subsystem: "wal", Name: "files", Help: "Files that hold records.",
+		Namespace: "chronik", Subsystem: "wal", Name: "files", Help: "Write-ahead log files that contain records.",
 	}, func() float64 { n, _, _ := s.files.usage(); return float64(n) })
 	cache := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Namespace: "chronik", Subsystem: "wal", Name: "cache_bytes", Help: "Bytes of recent entries kept by reference.",
+		Namespace: "chronik", Subsystem: "wal", Name: "cache_bytes", Help: "Bytes of recent Raft entries cached in memory.",
 	}, func() float64 { return float64(s.budget.used()) })
 	m.collectors = []prometheus.Collector{
 		m.writeSeconds, m.syncSeconds, m.requests, m.records, m.bytes, m.readBytes,

@@ -143,7 +143,7 @@ func (s *LogStore) adaptToFileSystem() {
 	if usage.Remote {
 		s.spares.remote = true
 		s.opts.Logger.Warn().Str("file_system", usage.FileSystem).
-			Msg("the log is not on a disk of this machine: acknowledged records are as durable as what that file system has synced")
+			Msg("write-ahead log is not on a local disk; durability depends on that file system's fsync")
 	}
 }
 
@@ -154,7 +154,7 @@ func (m *monitor) checkSpace() {
 	s := m.s
 	usage, err := s.opts.FS.DiskUsage(s.opts.Dir)
 	if !m.unknown.Swap(err != nil) && err != nil {
-		s.opts.Logger.Warn().Err(err).Msg("free disk space is unknown")
+		s.opts.Logger.Warn().Err(err).Msg("cannot determine free disk space")
 	}
 	s.metrics.diskFree.Set(float64(usage.AvailBytes))
 	was := DiskState(m.state.Load())

@@ -47,7 +47,7 @@ func Open(opts Options) (*LogStore, error) {
 	if err := s.open(); err != nil {
 		s.files.close()
 		lock.Close()
-		return nil, fmt.Errorf("open log: %w", err)
+		return nil, fmt.Errorf("open write-ahead log: %w", err)
 	}
 	return s, nil
 }
@@ -64,7 +64,7 @@ func (s *LogStore) open() error {
 	if s.storeID == 0 {
 		var b [8]byte
 		if _, err := rand.Read(b[:]); err != nil {
-			return fmt.Errorf("draw store id: %w", err)
+			return fmt.Errorf("generate store id: %w", err)
 		}
 		s.storeID = max(binary.LittleEndian.Uint64(b[:]), 1)
 	}
@@ -88,7 +88,7 @@ func (s *LogStore) open() error {
 	go s.releaser.run()
 	s.monitor.start()
 	s.opts.Logger.Info().Int("files", len(r.live)).Int("replicas", len(s.replicas)).
-		Dur("took", time.Since(s.began)).Msg("log opened")
+		Dur("took", time.Since(s.began)).Msg("write-ahead log opened")
 	return nil
 }
 
@@ -182,13 +182,13 @@ func (r *recovery) firstFile() (*preparedFile, error) {
 			continue
 		}
 		if i < 0 {
-			return nil, fmt.Errorf("%w; free some space, the log needs %d bytes to start", err, p.opts.FirstFileBytes)
+			return nil, fmt.Errorf("%w; free some space: the write-ahead log needs %d bytes to start", err, p.opts.FirstFileBytes)
 		}
 		old := r.files[i]
 		r.files = slices.Delete(r.files, i, i+1)
 		var refused error
 		if f, refused = p.reuse(old.path, p.newSeq(), old.size); refused == nil {
-			r.s.opts.Logger.Warn().Err(err).Msg("no room for a new log file, going on in one that was prepared before")
+			r.s.opts.Logger.Warn().Err(err).Msg("no disk space for a new write-ahead log file; reusing an existing one")
 			return f, nil
 		}
 	}

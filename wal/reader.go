@@ -100,7 +100,7 @@ func (s *LogStore) headerOf(r *run) (e pb.Entry, err error) {
 	}
 	e, _, _, err = decodeEntryHeader(b[:])
 	if err == nil && e.Index != r.first {
-		err = fmt.Errorf("entry %d where %d should be", e.Index, r.first)
+		err = fmt.Errorf("found entry %d, expected %d", e.Index, r.first)
 	}
 	if err != nil {
 		return e, &CorruptionError{Path: r.file.path, Offset: off, Err: err}
@@ -270,7 +270,7 @@ func (s *LogStore) readRun(r *run) error {
 		off := int64(p.off) - base
 		e, err := decodeEntry(buf[off : off+int64(p.size) : off+int64(p.size)])
 		if err == nil && e.Index != r.first+uint64(i) {
-			err = fmt.Errorf("entry %d where %d should be", e.Index, r.first+uint64(i))
+			err = fmt.Errorf("found entry %d, expected %d", e.Index, r.first+uint64(i))
 		}
 		if err != nil {
 			return &CorruptionError{Path: r.file.path, Offset: int64(p.off), Err: err}
@@ -321,7 +321,7 @@ func (s *LogStore) reportDamage(rep *replica, err error) {
 	}
 	defer close(mine)
 	s.metrics.corruptions.Inc()
-	s.opts.Logger.Error().Err(err).Uint64("shard", rep.shardID).Uint64("replica", rep.replicaID).Msg("log entries are damaged")
+	s.opts.Logger.Error().Err(err).Uint64("shard", rep.shardID).Uint64("replica", rep.replicaID).Msg("write-ahead log entries are corrupt")
 	if s.opts.OnCorruption != nil {
 		s.opts.OnCorruption(rep.shardID, rep.replicaID, err)
 	}

@@ -228,7 +228,7 @@ func (r *recovery) load() error {
 	if r.missing != 0 && r.missing >= r.oldest {
 		return &CorruptionError{
 			Path: filePath(r.s.opts.Dir, r.missing),
-			Err:  errors.New("the file is needed, but missing or without its first record"),
+			Err:  errors.New("required file is missing or has no file-start record"),
 		}
 	}
 	return nil
@@ -286,7 +286,7 @@ func (r *recovery) apply(path string, rec *scanned, file uint32, delta int64) er
 	case kindBase:
 		if !rep.applyBase(&rec.small) {
 			return &CorruptionError{Path: path, Offset: rec.off, Err: fmt.Errorf(
-				"shard %d replica %d: log ends at %d, should end at %d",
+				"shard %d replica %d: log ends at index %d, expected %d",
 				rep.shardID, rep.replicaID, rep.log.last(), rec.small.last)}
 		}
 	case kindUpdate:

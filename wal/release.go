@@ -97,7 +97,7 @@ func (r *releaser) pass() {
 			return
 		}
 		files := s.files.takeBefore(oldest)
-		s.opts.Logger.Debug().Int("files", len(files)).Uint64("oldest", oldest).Msg("log files released")
+		s.opts.Logger.Debug().Int("files", len(files)).Uint64("oldest", oldest).Msg("write-ahead log files released")
 		s.metrics.released.Add(float64(len(files)))
 		s.spares.recycle(files)
 	}

@@ -74,14 +74,14 @@ type spares struct {
 }
 
 // msgWaits is logged when the reserve of prepared files does not help any more.
-const msgWaits = "the disk is full and the log has no room left: all writes wait until there is some"
+const msgWaits = "disk is full; write-ahead log writes are blocked until space is freed"
 
 // spaceRecovered ends what awaitSpace began.
 func (p *spares) spaceRecovered() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.writeBlocked = false
-	p.opts.Logger.Info().Msg("the log has room again")
+	p.opts.Logger.Info().Msg("write-ahead log has disk space again")
 	p.changed()
 }
 
@@ -302,9 +302,9 @@ func (p *spares) note(err error) bool {
 	case ends:
 		return false
 	case err != nil && before == nil:
-		p.opts.Logger.Warn().Err(err).Msg("no further log file can be prepared; trying again until one can")
+		p.opts.Logger.Warn().Err(err).Msg("cannot prepare a write-ahead log file; retrying")
 	case err == nil && before != nil:
-		p.opts.Logger.Info().Msg("log files can be prepared again")
+		p.opts.Logger.Info().Msg("write-ahead log files can be prepared again")
 	}
 	if full != vfs.IsFull(before) {
 		p.changed()
@@ -397,7 +397,7 @@ func (p *spares) prepare(old *walFile, seq uint64, size int64) error {
 func (p *spares) remove(path string) {
 	defer p.step.Store(0)
 	if err := p.onDisk().Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		p.opts.Logger.Warn().Err(err).Msg("a released log file cannot be removed; it takes space until the next start")
+		p.opts.Logger.Warn().Err(err).Msg("cannot remove a released write-ahead log file; it uses disk space until the next start")
 	}
 }
 

@@ -547,7 +547,7 @@ func (w *writer) roll(g *group) error {
 	w.stageBase(g)
 	g.endIO(began)
 	w.floor = w.off
-	w.s.opts.Logger.Debug().Uint64("file", next.seq).Msg("log file begun")
+	w.s.opts.Logger.Debug().Uint64("file", next.seq).Msg("write-ahead log file started")
 	w.s.releaser.signal()
 	return nil
 }

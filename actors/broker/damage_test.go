@@ -106,7 +106,7 @@ func TestDamagedCheckpointIsRefused(t *testing.T) {
 			})
 			require.ErrorAs(t, err, &newer)
 			require.NotErrorAs(t, err, &storage)
-			require.ErrorContains(t, err, "start the newer program")
+			require.ErrorContains(t, err, "use a newer chronik")
 		})
 	}
 	closeBroker(t, startOn(t, disk, nil))

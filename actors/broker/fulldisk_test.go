@@ -123,7 +123,7 @@ func TestStopAndStartWithoutRoomForTheLog(t *testing.T) {
 		}
 		go func() { answers <- commit() }()
 		eventually(t, func() bool {
-			waits = said.count("the log has no room left") > 0
+			waits = said.count("write-ahead log writes are blocked") > 0
 			return waits || len(answers) > 0
 		})
 		if !waits && <-answers {

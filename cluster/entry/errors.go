@@ -8,9 +8,9 @@ import (
 // Causes of an [InvalidError].
 var (
 	// ErrTruncated says that the bytes end inside a field.
-	ErrTruncated = errors.New("bytes end inside a field")
+	ErrTruncated = errors.New("data is truncated inside a field")
 	// ErrTrailing says that bytes follow the last item.
-	ErrTrailing = errors.New("bytes follow the last item")
+	ErrTrailing = errors.New("trailing bytes after the last item")
 	// ErrNotCanonical says that a value is not in its one allowed encoding.
 	ErrNotCanonical = errors.New("value is not in its shortest encoding")
 	// ErrRange says that a value is outside its field's range.
@@ -18,11 +18,11 @@ var (
 	// ErrFencePosition says that a fence is not the first item of its entry.
 	ErrFencePosition = errors.New("fence is not the first item")
 	// ErrNotAlone says that an item that must be its entry's only one is not.
-	ErrNotAlone = errors.New("item is not alone in its entry")
+	ErrNotAlone = errors.New("item must be the only one in its entry")
 	// ErrTooLarge says that an entry is longer than MaxBytes.
 	ErrTooLarge = errors.New("entry exceeds the size limit")
 	// ErrNoItems says that an entry holds no item.
-	ErrNoItems = errors.New("entry holds no item")
+	ErrNoItems = errors.New("entry has no items")
 )
 
 // VersionError is returned for an entry of a format version that this program

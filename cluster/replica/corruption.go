@@ -27,7 +27,7 @@ func reaches(log Log, staged func(shardID, replicaID uint64) bool, shardID, repl
 		err = log.ReadCommands(shardID, replicaID, index+1, index+2, func(uint64, []byte) error { return nil })
 	}
 	if err != nil {
-		return fmt.Errorf("the newest checkpoint in %s ends at index %d, and the log does not go on there, so that a newer one is missing (nothing was changed): %w",
+		return fmt.Errorf("the newest checkpoint in %s ends at index %d, but the write-ahead log does not continue from there: a newer checkpoint is missing (no files were changed): %w",
 			filepath.Join(dir, "checkpoint"), index, err)
 	}
 	return nil

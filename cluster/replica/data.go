@@ -137,7 +137,7 @@ func (d *Data) LoadNew() error {
 	if err == nil && !d.diverged.Load() || vfs.IsFull(err) {
 		return err
 	}
-	d.opts.Logger.Warn().Err(err).Uint64("shard", d.opts.ShardID).Msg("the files of a former replica are of no use: all of them come from the others")
+	d.opts.Logger.Warn().Err(err).Uint64("shard", d.opts.ShardID).Msg("files of a previous replica are unusable; replicating all data from peers")
 	if d.store != nil {
 		if err := d.store.Close(); err != nil {
 			return err
@@ -280,7 +280,7 @@ func (d *Data) replay(stop <-chan struct{}) error {
 		return err
 	}
 	if d.index+1 < high {
-		return fmt.Errorf("the log ends at index %d, the snapshot record says %d", d.index, high-1)
+		return fmt.Errorf("the write-ahead log ends at index %d, before the snapshot record at index %d", d.index, high-1)
 	}
 	d.opts.Sink.Flush()
 	return nil

@@ -68,7 +68,7 @@ func (d *Data) recover(r io.Reader, stop <-chan struct{}) error {
 	d.mu.Unlock()
 	d.opts.Sink.Restored(d.arrived(ids))
 	d.opts.Logger.Info().Uint64("shard", d.opts.ShardID).Uint64("index", d.index).Int("partitions", len(ids)).
-		Int64("bytes", f.bytes).Msg("state taken from a snapshot")
+		Int64("bytes", f.bytes).Msg("shard state restored from snapshot")
 	return nil
 }
 
@@ -167,7 +167,7 @@ func (f *filling) restore() (section, error) {
 		}
 		if err == nil && s.typ == sectionRecord {
 			if _, twice := records[s.key]; twice {
-				return s, damaged("records", fmt.Errorf("key %d twice", s.key))
+				return s, damaged("records", fmt.Errorf("duplicate key %d", s.key))
 			}
 			records[s.key] = append([]byte(nil), s.body...)
 			continue
@@ -201,11 +201,11 @@ func (f *filling) take(s section) error {
 		return f.openLog(&s)
 	case sectionBatches:
 		if f.log == nil || s.key != f.id {
-			return damaged("batches", fmt.Errorf("of partition %d without its log", s.key))
+			return damaged("batches", fmt.Errorf("partition %d has no preceding log section", s.key))
 		}
 		return f.append(s.body)
 	default:
-		return damaged("records", fmt.Errorf("key %d behind the logs", s.key))
+		return damaged("records", fmt.Errorf("key %d follows the log sections", s.key))
 	}
 }
 
@@ -217,12 +217,12 @@ func (f *filling) openLog(s *section) error {
 	}
 	p, ok := f.machine.Partition(s.key)
 	if !ok || end != p.NextOffset() {
-		return damaged("log", fmt.Errorf("of partition %d: [%d, %d)", s.key, first, end))
+		return damaged("log", fmt.Errorf("partition %d: offsets [%d, %d) do not match the partition state", s.key, first, end))
 	}
 	whole := first <= p.LogStart()
 	l := f.usable(s.key, first, end, whole)
 	if l == nil && !whole {
-		return damaged("log", fmt.Errorf("of partition %d: [%d, %d), and what is before is not here", s.key, first, end))
+		return damaged("log", fmt.Errorf("partition %d: snapshot has offsets [%d, %d), and this replica lacks the earlier ones", s.key, first, end))
 	}
 	if l == nil {
 		if l, err = f.d.store.Replace(s.key, first); err != nil {
@@ -252,7 +252,7 @@ func (f *filling) usable(id uint64, first, end int64, whole bool) *partlog.Log {
 	}
 	if err := l.Load(); err != nil && whole {
 		f.d.opts.Logger.Warn().Err(err).Uint64("shard", f.d.opts.ShardID).Uint64("partition_id", id).
-			Msg("damaged partition log is replaced from a snapshot")
+			Msg("replacing corrupt partition log from snapshot")
 		return nil
 	}
 	return l
@@ -266,7 +266,7 @@ func (f *filling) append(body []byte) error {
 			return damaged("batches", err)
 		}
 		if b.BaseOffset() < f.next || b.NextOffset() <= f.next || b.NextOffset() > f.end {
-			return damaged("batches", fmt.Errorf("of partition %d: [%d, %d) at %d", f.id, b.BaseOffset(), b.NextOffset(), f.next))
+			return damaged("batches", fmt.Errorf("partition %d: unexpected batch [%d, %d) at offset %d", f.id, b.BaseOffset(), b.NextOffset(), f.next))
 		}
 		if err := f.fill(b.BaseOffset(), b.LeaderEpoch()); err != nil {
 			return err
@@ -322,7 +322,7 @@ func (f *filling) fill(to int64, epoch int32) error {
 
 func (f *filling) closeLog() error {
 	if f.log != nil && f.next != f.end {
-		return damaged("log", fmt.Errorf("of partition %d ends at %d, not %d", f.id, f.next, f.end))
+		return damaged("log", fmt.Errorf("partition %d ends at offset %d, expected %d", f.id, f.next, f.end))
 	}
 	f.log = nil
 	return nil
@@ -340,7 +340,7 @@ func (f *filling) settle() error {
 		}
 		l := f.d.store.Log(id)
 		if l == nil {
-			return damaged("log", fmt.Errorf("of partition %d is missing", id))
+			return damaged("log", fmt.Errorf("partition %d is missing", id))
 		}
 		if err := l.Settle(durableOf(id, p)); err != nil {
 			return damaged("log", err)

@@ -118,7 +118,7 @@ func (s *dataSnapshot) saveLog(out *snapshotWriter, id uint64, stop <-chan struc
 		default:
 		}
 		if err := l.frozen.Read(&r, offset, readBytes); err != nil {
-			return fmt.Errorf("partition %d at %d: %w", id, offset, err)
+			return fmt.Errorf("partition %d at offset %d: %w", id, offset, err)
 		}
 		if r.Bytes == 0 { // compaction has removed the rest
 			r.Bufs = append(r.Bufs, partlog.AppendFillers(nil, v.Epochs(), offset, end))
@@ -132,7 +132,7 @@ func (s *dataSnapshot) saveLog(out *snapshotWriter, id uint64, stop <-chan struc
 		}
 		next, err := EndOf(r.Bufs[len(r.Bufs)-1])
 		if err != nil {
-			return fmt.Errorf("partition %d at %d: %w", id, offset, err)
+			return fmt.Errorf("partition %d at offset %d: %w", id, offset, err)
 		}
 		if err := out.section(sectionBatches, id, r.Bufs...); err != nil {
 			return err

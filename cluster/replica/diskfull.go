@@ -35,7 +35,7 @@ func AwaitSpace(ctx context.Context, log *zerolog.Logger, try func() error) erro
 	if !IsDiskFull(err) {
 		return err
 	}
-	log.Warn().Err(err).Msg("the disk is full: a replica waits for room before it can begin")
+	log.Warn().Err(err).Msg("disk is full; replica is waiting for free space to start")
 	for IsDiskFull(err) {
 		select {
 		case <-ctx.Done():

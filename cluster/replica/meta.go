@@ -212,7 +212,7 @@ func (m *Meta) apply(index uint64, cmd []byte) {
 func (m *Meta) applyOnce(index uint64, cmd []byte) (r metaResult, first bool) {
 	if len(cmd) < proposalHeader {
 		if len(cmd) > 0 {
-			m.opts.Logger.Error().Uint64("index", index).Msg("metadata entry without a header ignored")
+			m.opts.Logger.Error().Uint64("index", index).Msg("ignoring metadata entry without a header")
 		}
 		return r, false
 	}

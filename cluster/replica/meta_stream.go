@@ -67,7 +67,7 @@ func (m *Meta) RecoverFromSnapshot(r io.Reader, stop <-chan struct{}) error {
 		Halt(m.opts.Fatal, fmt.Errorf("metadata: recover from a snapshot: %w", err))
 	}
 	m.publish()
-	m.opts.Logger.Info().Uint64("index", m.index.Load()).Msg("metadata taken from a snapshot")
+	m.opts.Logger.Info().Uint64("index", m.index.Load()).Msg("metadata restored from snapshot")
 	return nil
 }
 
@@ -89,7 +89,7 @@ func (m *Meta) recover(ctx context.Context, r io.Reader) error {
 			return err
 		}
 		if s.typ != sectionRecord {
-			return damaged("metadata", fmt.Errorf("section of type %d", s.typ))
+			return damaged("metadata", fmt.Errorf("unexpected section type %d", s.typ))
 		}
 		records[s.key] = bytes.Clone(s.body)
 	}
@@ -103,7 +103,7 @@ func (m *Meta) recover(ctx context.Context, r io.Reader) error {
 	}
 	index := settled(m.opts.Log.Snapshot(m.opts.ShardID, m.opts.ReplicaID), in.head.index)
 	if fresh.Image().Version() > index {
-		return damaged("metadata", fmt.Errorf("state of index %d in a snapshot at %d", fresh.Image().Version(), index))
+		return damaged("metadata", fmt.Errorf("state index %d is above snapshot index %d", fresh.Image().Version(), index))
 	}
 	if err := AwaitSpace(ctx, &m.opts.Logger, func() error {
 		return m.ckpt.Save(index, true, slices.Values([]checkpoint.Record{

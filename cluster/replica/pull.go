@@ -36,7 +36,7 @@ func (d *Data) Pull(partition uint64, from int64, maxBytes int) (Chunk, error) {
 	c := puller{v: l.View(), next: from}
 	c.out.Origin.Replica = d.opts.ReplicaID
 	if err := c.run(maxBytes); err != nil {
-		return Chunk{}, fmt.Errorf("partition %d at %d: %w", partition, from, err)
+		return Chunk{}, fmt.Errorf("partition %d at offset %d: %w", partition, from, err)
 	}
 	return c.out, nil
 }

@@ -32,7 +32,7 @@ func stateOf(log *wal.LogStore, shardID, replicaID uint64) (wal.ReplicaState, er
 			return s, nil
 		}
 	}
-	return wal.ReplicaState{}, fmt.Errorf("the log has no replica %d of shard %d", replicaID, shardID)
+	return wal.ReplicaState{}, fmt.Errorf("the write-ahead log has no replica %d of shard %d", replicaID, shardID)
 }
 
 // RescueData gives a replica of a data or coordination shard its new id: its
@@ -98,7 +98,7 @@ func settleData(ctx context.Context, opts DataOptions, last uint64) (err error) 
 	d.ckptIndex.Store(d.index)
 	d.index = d.settled(d.index)
 	if rec := opts.Log.Snapshot(opts.ShardID, opts.ReplicaID); rec.Installed && d.index < rec.Index {
-		return fmt.Errorf("shard %d: replica %d had received a snapshot up to index %d that is not in its state, which ends at %d: start the node once to complete it",
+		return fmt.Errorf("shard %d: replica %d received a snapshot at index %d, but its state ends at index %d: start the node once to finish installing the snapshot",
 			opts.ShardID, opts.ReplicaID, rec.Index, d.index)
 	}
 	err = opts.Log.ReadCommands(opts.ShardID, opts.ReplicaID, d.index+1, last+1, func(index uint64, cmd []byte) error {
@@ -187,7 +187,7 @@ func settleMeta(log *wal.LogStore, opts MetaOptions, replicaID uint64) (*Meta, w
 	rec := opts.Log.Snapshot(opts.ShardID, replicaID)
 	index := settled(rec, m.index.Load())
 	if rec.Installed && index < rec.Index {
-		return nil, state, fmt.Errorf("metadata: replica %d had received a snapshot up to index %d that is not in its state, which ends at %d: start the node once to complete it",
+		return nil, state, fmt.Errorf("metadata: replica %d received a snapshot at index %d, but its state ends at index %d: start the node once to finish installing the snapshot",
 			replicaID, rec.Index, index)
 	}
 	err = opts.Log.ReadCommands(opts.ShardID, replicaID, index+1, state.LastIndex+1, func(index uint64, cmd []byte) error {

@@ -104,7 +104,7 @@ func (s *sessions) encode() []byte {
 func decodeSessions(b []byte) (*sessions, error) {
 	s := newSessions()
 	if len(b) == 0 || b[0] != sessionsVersion || (len(b)-1)%sessionBytes != 0 || len(b) > 1+maxSessions*sessionBytes {
-		return nil, fmt.Errorf("%d bytes are no proposal sessions of version %d", len(b), sessionsVersion)
+		return nil, fmt.Errorf("proposal sessions record of %d bytes is malformed or not version %d", len(b), sessionsVersion)
 	}
 	for b = b[1:]; len(b) > 0; b = b[sessionBytes:] {
 		u64 := func(at int) uint64 { return binary.LittleEndian.Uint64(b[at:]) }

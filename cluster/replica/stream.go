@@ -69,10 +69,10 @@ var (
 var (
 	// ErrSnapshotDamaged marks a snapshot that does not parse, or whose parts
 	// contradict each other.
-	ErrSnapshotDamaged = errors.New("snapshot is damaged")
+	ErrSnapshotDamaged = errors.New("snapshot is corrupt")
 	// ErrSnapshotVersion marks a snapshot in a format that a newer program
 	// wrote.
-	ErrSnapshotVersion = errors.New("snapshot is of an unknown version")
+	ErrSnapshotVersion = errors.New("unsupported snapshot version")
 )
 
 // snapshotHead is a snapshot's header.
@@ -109,7 +109,7 @@ func (w *snapshotWriter) section(typ uint8, key uint64, parts ...[]byte) error {
 		length += len(p)
 	}
 	if length > maxSectionBytes {
-		return fmt.Errorf("snapshot section of %d bytes", length)
+		return fmt.Errorf("snapshot section of %d bytes exceeds the size limit", length)
 	}
 	b := make([]byte, sectionHeaderBytes, sectionHeaderBytes+crcBytes)
 	b[0] = typ
@@ -165,13 +165,13 @@ func newSnapshotReader(r io.Reader) (*snapshotReader, error) {
 		return nil, damaged("header", err)
 	}
 	if [8]byte(b[:8]) != snapshotMagic {
-		return nil, damaged("header", errors.New("no magic"))
+		return nil, damaged("header", errors.New("bad magic number"))
 	}
 	if v := binary.LittleEndian.Uint16(b[8:]); v != snapshotVersion {
-		return nil, fmt.Errorf("%w: %d, this program knows %d", ErrSnapshotVersion, v, snapshotVersion)
+		return nil, fmt.Errorf("%w: %d, this binary supports %d", ErrSnapshotVersion, v, snapshotVersion)
 	}
 	if crc32.Checksum(b[:36], castagnoli) != binary.LittleEndian.Uint32(b[36:]) || b[11] != 0 {
-		return nil, damaged("header", errors.New("wrong checksum"))
+		return nil, damaged("header", errors.New("checksum mismatch"))
 	}
 	s.head = snapshotHead{
 		kind: b[10], shard: binary.LittleEndian.Uint64(b[12:]),
@@ -208,7 +208,7 @@ func (r *snapshotReader) next() (section, error) {
 	s := section{typ: b[0], key: binary.LittleEndian.Uint64(b[8:])}
 	length := binary.LittleEndian.Uint32(b[4:])
 	if length > maxSectionBytes || b[1] != 0 || b[2] != 0 || b[3] != 0 {
-		return section{}, damaged(what, fmt.Errorf("length %d", length))
+		return section{}, damaged(what, fmt.Errorf("invalid section header (length %d)", length))
 	}
 	r.body.Reset() // grows as bytes come, not on the word of the length
 	if _, err := io.CopyN(&r.body, r.in, int64(length)+crcBytes); err != nil {
@@ -218,16 +218,16 @@ func (r *snapshotReader) next() (section, error) {
 	s.body = all[:length:length]
 	crc := crc32.Update(crc32.Checksum(b[:], castagnoli), castagnoli, s.body)
 	if crc != binary.LittleEndian.Uint32(all[length:]) {
-		return section{}, damaged(what, errors.New("wrong checksum"))
+		return section{}, damaged(what, errors.New("checksum mismatch"))
 	}
 	if s.typ == sectionEnd {
 		if s.key != r.sections || length > 0 {
-			return section{}, damaged(what, fmt.Errorf("the end counts %d sections", s.key))
+			return section{}, damaged(what, fmt.Errorf("invalid end section (section count %d)", s.key))
 		}
 		return s, io.EOF
 	}
 	if s.typ < sectionRecord || s.typ > sectionEnd {
-		return section{}, damaged(what, fmt.Errorf("type %d", s.typ))
+		return section{}, damaged(what, fmt.Errorf("unknown type %d", s.typ))
 	}
 	r.sections++
 	return s, nil
@@ -236,11 +236,11 @@ func (r *snapshotReader) next() (section, error) {
 // log reads the body of a log section.
 func (s *section) log() (first, end int64, err error) {
 	if len(s.body) != logBodyBytes {
-		return 0, 0, damaged("log", fmt.Errorf("%d bytes", len(s.body)))
+		return 0, 0, damaged("log", fmt.Errorf("invalid body of %d bytes", len(s.body)))
 	}
 	first, end = int64(binary.LittleEndian.Uint64(s.body)), int64(binary.LittleEndian.Uint64(s.body[8:]))
 	if first < 0 || end < first {
-		return 0, 0, damaged("log", fmt.Errorf("of partition %d: [%d, %d)", s.key, first, end))
+		return 0, 0, damaged("log", fmt.Errorf("partition %d: invalid offsets [%d, %d)", s.key, first, end))
 	}
 	return first, end, nil
 }

@@ -20,7 +20,7 @@ type RecordVersionError struct {
 
 // Error names the record and both versions.
 func (e *RecordVersionError) Error() string {
-	return fmt.Sprintf("%s record version %d, highest known is %d", e.Record, e.Version, e.Max)
+	return fmt.Sprintf("%s record has version %d, this binary supports up to %d", e.Record, e.Version, e.Max)
 }
 
 // RecordError says that a record's bytes are damaged.
@@ -35,8 +35,8 @@ func (e *RecordError) Error() string { return fmt.Sprintf("%s record: %v", e.Rec
 // Unwrap returns the cause: [ErrInconsistent] or one of package entry's.
 func (e *RecordError) Unwrap() error { return e.Err }
 
-// ErrInconsistent says that a record's values contradict each other.
-var ErrInconsistent = errors.New("values contradict each other")
+// ErrInconsistent says that a record's inconsistent values.
+var ErrInconsistent = errors.New("inconsistent values")
 
 // Restore replaces the machine's state by an encoded one: the record of
 // EncodeShard and those of EncodePartition for every partition that was open,
@@ -52,7 +52,7 @@ func (m *Machine) Restore(shard []byte, partitions iter.Seq2[uint64, []byte]) er
 		return err
 	}
 	if fresh.shardID != m.shardID {
-		return &RecordError{Record: "shard", Err: fmt.Errorf("of shard %d, want %d: %w", fresh.shardID, m.shardID, ErrInconsistent)}
+		return &RecordError{Record: "shard", Err: fmt.Errorf("belongs to shard %d, want %d: %w", fresh.shardID, m.shardID, ErrInconsistent)}
 	}
 	fresh.parts = make(map[uint64]*partition, min(count, restoreHint))
 	fresh.ids = make([]uint64, 0, min(count, restoreHint))
@@ -65,7 +65,7 @@ func (m *Machine) Restore(shard []byte, partitions iter.Seq2[uint64, []byte]) er
 			return fmt.Errorf("partition %d: %w", id, err)
 		}
 		if _, closed := fresh.tombs[id]; closed || p.id != id || fresh.parts[id] != nil {
-			return &RecordError{Record: "partition", Err: fmt.Errorf("of partition %d at key %d: %w", p.id, id, ErrInconsistent)}
+			return &RecordError{Record: "partition", Err: fmt.Errorf("partition %d stored under key %d: %w", p.id, id, ErrInconsistent)}
 		}
 		fresh.parts[id] = p
 		if p.sealed {

@@ -28,7 +28,7 @@ type LevelError struct {
 
 // Error names both levels.
 func (e *LevelError) Error() string {
-	return fmt.Sprintf("shard is at level %d, this program supports up to %d", e.Level, e.Max)
+	return fmt.Sprintf("shard is at feature level %d, this binary supports up to %d: use a newer chronik", e.Level, e.Max)
 }
 
 // Machine is the state of one data shard. See the package comment for who may

@@ -39,7 +39,7 @@ type VersionError struct {
 
 // Error implements error.
 func (e *VersionError) Error() string {
-	return fmt.Sprintf("checkpoint %s has format version %d, this program reads up to %d: start the newer program",
+	return fmt.Sprintf("checkpoint %s has format version %d, this binary supports up to %d: use a newer chronik",
 		e.Path, e.Version, e.Supported)
 }
 
@@ -71,7 +71,7 @@ var (
 	errTrailerCRC = errors.New("trailer checksum mismatch")
 	errCount      = errors.New("record count mismatch")
 	errDigest     = errors.New("digest mismatch")
-	errChain      = errors.New("file does not continue the one before it")
+	errChain      = errors.New("file does not continue the previous checkpoint file")
 	errNoFull     = errors.New("deltas without a full checkpoint")
-	errGap        = errors.New("file before it is missing")
+	errGap        = errors.New("previous checkpoint file is missing")
 )

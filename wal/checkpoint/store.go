@@ -152,7 +152,7 @@ func (s *Store) Save(index uint64, full bool, records iter.Seq[Record]) error {
 		return s.failed
 	}
 	if index < s.last.index {
-		return fmt.Errorf("save checkpoint at %d after %d: %w", index, s.last.index, ErrIndexBehind)
+		return fmt.Errorf("save checkpoint at index %d after index %d: %w", index, s.last.index, ErrIndexBehind)
 	}
 	head := header{kind: kindDelta, self: link{sequence: s.last.sequence + 1, index: index}, base: s.last}
 	if full || len(s.files) == 0 {

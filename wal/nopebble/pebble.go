@@ -8,7 +8,7 @@ import (
 )
 
 // ErrLeftOut is what Open returns, and everything else that returns an error.
-var ErrLeftOut = errors.New("pebble is not part of this program")
+var ErrLeftOut = errors.New("pebble is not linked into this binary")
 
 // ErrNotFound is compared with by Dragonboat; nothing returns it.
 var ErrNotFound = errors.New("pebble: not found")

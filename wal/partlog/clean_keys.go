@@ -45,7 +45,7 @@ type keyOffset struct {
 }
 
 // errEnough ends a walk that has seen as many keys as memory allows.
-var errEnough = errors.New("partlog: enough keys")
+var errEnough = errors.New("partlog: key limit reached")
 
 // learn reads the records from offset from on, until it holds too many keys. Records of a
 // transaction count only if it was committed. The marker may lie far behind the last key, so a

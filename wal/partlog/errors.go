@@ -27,10 +27,10 @@ var (
 	ErrEpochOrder = errors.New("partlog: leader epoch is below that of the last batch")
 	// ErrMalformed is returned by Log.Append for bytes that are not exactly one
 	// record batch of format 2.
-	ErrMalformed = errors.New("partlog: not one record batch")
+	ErrMalformed = errors.New("partlog: data is not exactly one record batch")
 	// ErrSync marks a failed fsync. It is final: what was not synced may be lost
 	// even if a later fsync succeeds, so the process must end (R12).
-	ErrSync = errors.New("partlog: fsync did not succeed")
+	ErrSync = errors.New("partlog: fsync failed")
 	// ErrFlushState is returned by Flush.Run for a flush that was replaced by a
 	// later one or has run already.
 	ErrFlushState = errors.New("partlog: flush is not the current one")
@@ -38,9 +38,9 @@ var (
 
 // Reasons in a [CorruptionError].
 var (
-	errBadHeader  = errors.New("batch header is damaged")
+	errBadHeader  = errors.New("batch header is corrupt")
 	errBadCRC     = errors.New("batch CRC does not match")
-	errBadEpoch   = errors.New("batch has another leader epoch than the epoch table")
+	errBadEpoch   = errors.New("batch leader epoch does not match the epoch table")
 	errMissing    = errors.New("bytes are missing")
 	errBadRecords = errors.New("records cannot be decoded")
 )
@@ -70,7 +70,7 @@ type VersionError struct {
 
 // Error implements error.
 func (e *VersionError) Error() string {
-	return fmt.Sprintf("partlog: %s has format version %d, this program knows %d", e.Path, e.Version, spillVersion)
+	return fmt.Sprintf("partlog: %s has format version %d, this binary supports up to %d: use a newer chronik", e.Path, e.Version, spillVersion)
 }
 
 // syncError makes an fsync failure recognisable by [ErrSync].

@@ -73,7 +73,7 @@ func (s *Store) Replace(id uint64, start int64) (*Log, error) {
 		return s.Create(id, start)
 	}
 	if start < 0 {
-		return nil, fmt.Errorf("replace partition %d at %d: %w", id, start, ErrOffsetOutOfRange)
+		return nil, fmt.Errorf("replace partition %d at offset %d: %w", id, start, ErrOffsetOutOfRange)
 	}
 	s.wmu.Lock()
 	defer s.wmu.Unlock()
@@ -128,13 +128,13 @@ func (l *Log) empty(start int64) {
 
 // ErrIncomplete is returned by Log.Settle for a log that does not end where it
 // should.
-var ErrIncomplete = errors.New("partlog: log does not end where its state says")
+var ErrIncomplete = errors.New("partlog: log end does not match the partition state")
 
 // Settle publishes log start, last stable offset, epochs and aborted transactions of a log that was
 // filled up to end, as the state that goes with it says. Apply goroutine only.
 func (l *Log) Settle(d Durable) error {
 	if v := l.view.Load(); v.dropped || v.end != d.End || d.LogStart > v.end {
-		return fmt.Errorf("partition %d ends at %d, not %d: %w", l.id, v.end, d.End, ErrIncomplete)
+		return fmt.Errorf("partition %d ends at offset %d, expected %d: %w", l.id, v.end, d.End, ErrIncomplete)
 	}
 	l.update(func(v *View) bool {
 		v.logStart = max(v.logStart, d.LogStart)

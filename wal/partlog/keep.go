@@ -37,7 +37,7 @@ func (s *Store) keep(ctx context.Context, captures []capture) error {
 		return nil
 	}
 	if err := s.opts.Log.Complete(); err != nil {
-		return fmt.Errorf("partlog: complete the log: %w", err)
+		return fmt.Errorf("partlog: roll the write-ahead log: %w", err)
 	}
 	k := keeper{s: s, places: make(map[*chunk]place), files: make(map[string]*logFile)}
 	for i := range captures {

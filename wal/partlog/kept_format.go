@@ -40,7 +40,7 @@ const (
 	keptPieceBytes = 12
 )
 
-var errBadKept = errors.New("the list of pieces is damaged")
+var errBadKept = errors.New("kept segment's piece list is corrupt")
 
 // keptHead is the header of a .kept file.
 type keptHead struct {

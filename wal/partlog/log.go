@@ -119,7 +119,7 @@ func (l *Log) AppendAbort(b []byte, base int64, epoch int32, lastStable int64, a
 func (l *Log) append(b []byte, base int64, epoch int32, lastStable int64, aborted *batch.AbortedTxn) error {
 	v := l.view.Load()
 	if err := l.checkAppend(v, b, base, epoch); err != nil {
-		return fmt.Errorf("append to partition %d at %d: %w", l.id, base, err)
+		return fmt.Errorf("append to partition %d at offset %d: %w", l.id, base, err)
 	}
 	s := l.store
 	if s.opts.Budget.over() {

@@ -282,7 +282,7 @@ func (v *View) readSegment(dst *Read, r *readRange, seg segment) (int64, error) 
 }
 
 // errIndexMismatch tells that an index entry does not fit the log.
-var errIndexMismatch = errors.New("partlog: index does not fit the log")
+var errIndexMismatch = errors.New("partlog: index does not match the log")
 
 // readRun locates r.offset from w on and adds the batches from there. last is
 // the last offset of the first batch as the index has it, or -1.

@@ -19,13 +19,13 @@ var (
 	// ErrNotCheckpointed is returned for offsets at or above the end in the last
 	// checkpoint: an open would cut them. So it is for those below a log start that no
 	// checkpoint has, which an open would look for. It passes with the next checkpoint.
-	ErrNotCheckpointed = errors.New("partlog: offsets are in no checkpoint yet")
+	ErrNotCheckpointed = errors.New("partlog: offsets are not checkpointed yet")
 	// ErrChanged is returned if the partition's files changed meanwhile: verify
 	// and mend again.
-	ErrChanged = errors.New("partlog: files of the partition have changed")
+	ErrChanged = errors.New("partlog: partition files changed during the operation")
 	// ErrUnfit is returned for batches from the outside that are damaged, or do
 	// not belong where they should go.
-	ErrUnfit = errors.New("partlog: batches do not fit")
+	ErrUnfit = errors.New("partlog: received batches are invalid or out of place")
 )
 
 // Source returns a chunk of the partition from another replica: whole batches in order, from the
@@ -68,7 +68,7 @@ type repairing struct {
 // repair runs one repair at a time and returns the bytes that it wrote.
 func (l *Log) repair(ctx context.Context, source Source, pace func(context.Context, int) error, run func(*repairing) error) (int64, error) {
 	if !l.inRepair.CompareAndSwap(false, true) {
-		return 0, fmt.Errorf("partition %d: %w: it is being repaired", l.id, ErrChanged)
+		return 0, fmt.Errorf("partition %d: %w: another repair is in progress", l.id, ErrChanged)
 	}
 	defer l.inRepair.Store(false)
 	r := &repairing{pass: cleanPass{ctx: ctx, s: l.store, l: l, emptied: l.emptied.Load(), opts: Cleaning{Pace: pace}}, source: source}
@@ -190,7 +190,7 @@ func (m *rangeRepair) fill() error {
 		}
 		batches, next := c.Batches, c.Next
 		if next <= pos || next > m.r.To {
-			return fmt.Errorf("%w: the answer for [%d, %d) ends at %d", ErrUnfit, pos, m.r.To, next)
+			return fmt.Errorf("%w: response for offsets [%d, %d) ends at %d", ErrUnfit, pos, m.r.To, next)
 		}
 		for len(batches) > 0 {
 			b, rest, err := batch.Next(batches)

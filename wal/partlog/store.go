@@ -121,7 +121,7 @@ func Open(opts Options, durable []Durable) (*Store, error) {
 	for i := range durable {
 		d := &durable[i]
 		if d.LogStart < 0 || d.End < d.LogStart || s.logs[d.ID] != nil {
-			return nil, fmt.Errorf("partlog: checkpoint of partition %d: log start %d, end %d, or twice", d.ID, d.LogStart, d.End)
+			return nil, fmt.Errorf("partlog: checkpoint of partition %d is invalid or duplicated (log start %d, end %d)", d.ID, d.LogStart, d.End)
 		}
 		s.logs[d.ID] = s.newLog(d)
 	}
@@ -238,7 +238,7 @@ func (s *Store) Create(id uint64, logStart int64) (*Log, error) {
 		return nil, ErrClosed
 	}
 	if logStart < 0 {
-		return nil, fmt.Errorf("create partition %d at %d: %w", id, logStart, ErrOffsetOutOfRange)
+		return nil, fmt.Errorf("create partition %d at offset %d: %w", id, logStart, ErrOffsetOutOfRange)
 	}
 	l := s.newLog(&Durable{ID: id, LogStart: logStart, End: logStart, StableEnd: logStart})
 	l.setLoaded()

@@ -19,7 +19,7 @@ func flock(f *os.File) error {
 	case errors.Is(err, unix.EWOULDBLOCK):
 		return ErrLocked
 	case errors.Is(err, unix.ENOLCK), errors.Is(err, errors.ErrUnsupported):
-		return fmt.Errorf("%w: this file system has no locks, so two processes could write the same files; mount it with locks, or use another one", err)
+		return fmt.Errorf("%w: the file system does not support locks, so two processes could write the same files; mount it with locking enabled or use another file system", err)
 	}
 	return err
 }

@@ -15,9 +15,9 @@ func one[T any](element T, change func(*T)) []T {
 }
 
 // rights makes a list of pairs of an operation and a type of resource.
-func rights(pairs ...any) (all []handlers.Right) {
+func rights(pairs ...any) (all []handlers.Permission) {
 	for i := 0; i < len(pairs); i += 2 {
-		all = append(all, handlers.Right{Operation: pairs[i].(kmsg.ACLOperation), Type: pairs[i+1].(kmsg.ACLResourceType)})
+		all = append(all, handlers.Permission{Operation: pairs[i].(kmsg.ACLOperation), Type: pairs[i+1].(kmsg.ACLResourceType)})
 	}
 	return all
 }

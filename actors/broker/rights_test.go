@@ -136,7 +136,7 @@ const (
 // any of them.
 type guardedRequest struct {
 	api      protocol.APIKey
-	needs    []handlers.Right
+	needs    []handlers.Permission
 	refused  *kerr.Error
 	min, max int16 // versions; 0: all
 	// make returns the request for things of that name, or for a topic of that id.

@@ -30,20 +30,20 @@ const (
 	aTransaction = kmsg.ACLResourceTypeTransactionalId
 )
 
-// Right is an operation on a type of resource.
-type Right struct {
+// Permission is an operation on a type of resource.
+type Permission struct {
 	Operation kmsg.ACLOperation
 	Type      kmsg.ACLResourceType
 }
 
 // String returns the right as Kafka's documents write it.
-func (r Right) String() string {
+func (r Permission) String() string {
 	return strings.ToLower(strings.ReplaceAll(r.Operation.String()+" "+r.Type.String(), "_", " "))
 }
 
-// rights are the permissions of a request's sender under one version of the ACLs. They are safe
+// permissions are the permissions of a request's sender under one version of the ACLs. They are safe
 // for concurrent use. The zero value denies everything.
-type rights struct {
+type permissions struct {
 	// unrestricted is set if ACLs do not apply to the client. No other field is set then.
 	unrestricted bool
 
@@ -76,32 +76,32 @@ func (h *Handler) authorizerOf(c *conn.Conn) *authz.Authorizer {
 // hasACLs reports whether the cluster enforces ACLs.
 func (h *Handler) hasACLs() bool { return h.authorizer() != nil }
 
-// guards reports whether the client of a connection needs ACLs.
-func (h *Handler) guards(c *conn.Conn) bool { return h.authorizerOf(c) != nil }
+// needsACLs reports whether the client of a connection needs ACLs.
+func (h *Handler) needsACLs(c *conn.Conn) bool { return h.authorizerOf(c) != nil }
 
-func (h *Handler) rightsOf(r *conn.Request) rights {
+func (h *Handler) permissionsOf(r *conn.Request) permissions {
 	a := h.authorizerOf(r.Conn)
 	if a == nil {
-		return rights{unrestricted: true}
+		return permissions{unrestricted: true}
 	}
-	return rights{
+	return permissions{
 		authorizer: a, rules: h.opts.Metadata.Image().ACLs(), client: authz.ClientOf(r.Conn.User(), r.Conn.RemoteAddr()),
 		h: h, conn: r.Conn, api: r.Header.Key,
 	}
 }
 
 // sees reports whether the client has a permission. It is for filtering responses and records no denial.
-func (a *rights) sees(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
+func (a *permissions) sees(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
 	return a.unrestricted || a.authorizer != nil && a.authorizer.Allowed(a.rules, a.client, kind, name).Has(op)
 }
 
 // seesAny reports whether the client may have a permission on some resource of a type.
-func (a *rights) seesAny(op kmsg.ACLOperation, kind kmsg.ACLResourceType) bool {
+func (a *permissions) seesAny(op kmsg.ACLOperation, kind kmsg.ACLResourceType) bool {
 	return a.unrestricted || a.authorizer != nil && a.authorizer.AllowsAny(a.rules, a.client, op, kind)
 }
 
 // may reports whether the client has a permission, and logs and audits a denial.
-func (a *rights) may(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
+func (a *permissions) may(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
 	if allowed := a.sees(op, kind, name); allowed || a.h == nil {
 		return allowed
 	}
@@ -112,12 +112,12 @@ func (a *rights) may(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name strin
 }
 
 // mayToCluster is may for the cluster as a whole.
-func (a *rights) mayToCluster(op kmsg.ACLOperation) bool {
+func (a *permissions) mayToCluster(op kmsg.ACLOperation) bool {
 	return a.may(op, theCluster, authz.ClusterName)
 }
 
 // authorized returns the authorized_operations field of a response.
-func (a *rights) authorized(asked bool, kind kmsg.ACLResourceType, name string) int32 {
+func (a *permissions) authorized(asked bool, kind kmsg.ACLResourceType, name string) int32 {
 	switch {
 	case !asked:
 		return noAuthorizedOperations
@@ -134,7 +134,7 @@ const noAuthorizedOperations = -2147483648
 
 // split divides the items of a request into allowed and denied ones. A non-nil list stays
 // non-nil, because nil often means all items.
-func split[T any](a *rights, op kmsg.ACLOperation, kind kmsg.ACLResourceType, all []T, name func(*T) string) (allowed, refused []T) {
+func split[T any](a *permissions, op kmsg.ACLOperation, kind kmsg.ACLResourceType, all []T, name func(*T) string) (allowed, refused []T) {
 	if a.unrestricted {
 		return all, nil
 	}
@@ -156,9 +156,9 @@ func splitIf[T any](all []T, is func(*T) bool) (yes, no []T) {
 	return yes, no
 }
 
-// topicRights caches the topic permissions of a connection's client. They are valid while the
+// topicPermissions caches the topic permissions of a connection's client. They are valid while the
 // ACLs and the authorizer are the same.
-type topicRights struct {
+type topicPermissions struct {
 	rules      *authz.Rules
 	authorizer *authz.Authorizer
 	known      map[string]authz.Operations // nil before the first use
@@ -176,7 +176,7 @@ func (h *Handler) mayUse(r *conn.Request, image *metafsm.Image, op kmsg.ACLOpera
 	}
 	known := &localOf(r.Conn).topics
 	if known.authorizer != authorizer || known.rules != image.ACLs() || len(known.known) > rememberedTopics {
-		*known = topicRights{image.ACLs(), authorizer, make(map[string]authz.Operations)}
+		*known = topicPermissions{image.ACLs(), authorizer, make(map[string]authz.Operations)}
 	}
 	var allowed authz.Operations
 	var ok bool
@@ -192,9 +192,30 @@ func (h *Handler) mayUse(r *conn.Request, image *metafsm.Image, op kmsg.ACLOpera
 	if t != nil {
 		text = t.Name
 	}
-	a := h.rightsOf(r)
+	a := h.permissionsOf(r)
 	if !ok {
 		known.known[text] = authorizer.Allowed(known.rules, authz.ClientOf(r.Conn.User(), r.Conn.RemoteAddr()), aTopic, text)
 	}
 	return a.may(op, aTopic, text)
+}
+
+// Kafka's error messages.
+const (
+	clusterDenied = "Cluster authorization failed."
+	topicDenied   = "Topic authorization failed."
+)
+
+// deniesWhole reports whether the client lacks all cluster permissions of an API that is
+// authorized as a whole. One of them is enough.
+func (h *Handler) deniesWhole(r *conn.Request, api *API) bool {
+	if !api.Whole || !h.needsACLs(r.Conn) {
+		return false
+	}
+	a := h.permissionsOf(r)
+	for _, need := range api.Needs[1:] {
+		if a.sees(need.Operation, need.Type, authz.ClusterName) {
+			return false
+		}
+	}
+	return !a.mayToCluster(api.Needs[0].Operation)
 }

@@ -14,7 +14,7 @@ import (
 // alterBrokerConfig changes what a broker can be told while it runs. What is not set goes
 // back to its default, also if there is no such key: Kafka's tools clear what they may
 // have set.
-func (h *Handler) alterBrokerConfig(ctx context.Context, validateOnly bool, a *alteration) topicResult {
+func (h *Handler) alterBrokerConfig(ctx context.Context, validateOnly bool, a *alteration) itemResult {
 	cmd := &metafsm.SetBrokerConfig{Replace: a.replace}
 	values := make(map[string]*string, len(a.ops))
 	for _, op := range a.ops {
@@ -25,9 +25,9 @@ func (h *Handler) alterBrokerConfig(ctx context.Context, validateOnly bool, a *a
 		err := topicconfig.CheckBroker(op)
 		switch {
 		case errors.Is(err, topicconfig.ErrStatic):
-			return refusal(kerr.InvalidRequest, "%s is given when the broker starts; see chronik start --help.", op.Key)
+			return rejection(kerr.InvalidRequest, "%s is given when the broker starts; see chronik start --help.", op.Key)
 		case err != nil:
-			return refusal(kerr.InvalidConfig, "%s", err.Error())
+			return rejection(kerr.InvalidConfig, "%s", err.Error())
 		}
 		values[op.Key] = op.Value
 	}
@@ -35,17 +35,17 @@ func (h *Handler) alterBrokerConfig(ctx context.Context, validateOnly bool, a *a
 	image := h.opts.Metadata.Image()
 	switch {
 	case a.name == "" && len(cmd.Set) == 0:
-		return topicResult{} // there are no defaults of all brokers
+		return itemResult{} // there are no defaults of all brokers
 	case a.name == "":
-		return refusal(kerr.InvalidRequest, "Brokers are configured one by one: name one.")
+		return rejection(kerr.InvalidRequest, "Brokers are configured one by one: name one.")
 	case !image.HasBrokerConfigs() && len(cmd.Set) == 0:
-		return topicResult{}
+		return itemResult{}
 	case !image.HasBrokerConfigs():
-		return refusal(kerr.InvalidRequest, "Brokers can be configured once all run this version and 'chronik cluster features upgrade' was run.")
+		return rejection(kerr.InvalidRequest, "Brokers can be configured once all run this version and 'chronik cluster features upgrade' was run.")
 	}
 	id, err := strconv.ParseInt(a.name, 10, 32)
 	if err != nil {
-		return refusal(kerr.InvalidRequest, "%q is not the id of a broker.", a.name)
+		return rejection(kerr.InvalidRequest, "%q is not the id of a broker.", a.name)
 	}
 	cmd.ID = int32(id)
 	spareAccessFlags(cmd)
@@ -55,7 +55,7 @@ func (h *Handler) alterBrokerConfig(ctx context.Context, validateOnly bool, a *a
 	}
 	out, err := h.opts.Metadata.Propose(ctx, cmd)
 	if err != nil {
-		return topicResult{err: codeOf(err), message: err.Error()}
+		return itemResult{err: codeOf(err), message: err.Error()}
 	}
 	return fromResult(&out)
 }

@@ -32,7 +32,7 @@ func (h *Handler) deleteRecords(r *conn.Request, req kmsg.Request) (kmsg.Respons
 	done := make(trims, asked)
 	refused := make([]*kerr.Error, asked)
 	sent, at := 0, 0
-	a := h.rightsOf(r)
+	a := h.permissionsOf(r)
 	deadline, _ := ctx.Deadline()
 	timeout := time.Until(deadline)
 	for i := range q.Topics {

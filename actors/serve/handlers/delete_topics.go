@@ -34,16 +34,16 @@ func (h *Handler) deleteTopics(r *conn.Request, req kmsg.Request) (kmsg.Response
 	defer cancel()
 	unconfirmed := h.opts.Metadata.Confirm(ctx)
 	image := h.opts.Metadata.Image()
-	a := h.rightsOf(r)
+	a := h.permissionsOf(r)
 	allowed, denied := splitIf(resolveDeletions(image, q), a.mayDelete)
 	for i := range denied {
 		resp.Topics = append(resp.Topics, h.deniedDeletion(&a, &denied[i]))
 	}
-	named := timesNamed(allowed, (*deletion).key)
-	for _, d := range once(allowed, (*deletion).key) {
+	named := countByKey(allowed, (*deletion).key)
+	for _, d := range dedupe(allowed, (*deletion).key) {
 		out := kmsg.NewDeleteTopicsResponseTopic()
 		out.Topic, out.TopicID = d.Topic, d.TopicID
-		res := refusal(kerr.InvalidRequest, "Duplicate topic name or id.")
+		res := rejection(kerr.InvalidRequest, "Duplicate topic name or id.")
 		if named[d.key()] == 1 {
 			res = h.deleteTopic(ctx, &d, unconfirmed)
 		}
@@ -88,7 +88,7 @@ func (d *deletion) key() topicKey {
 
 // mayDelete reports whether the client may delete the resolved topic or, if there is none, may
 // learn that. As in Kafka, this takes DESCRIBE for a name and no permission for an id.
-func (a *rights) mayDelete(d *deletion) bool {
+func (a *permissions) mayDelete(d *deletion) bool {
 	if a.sees(toDelete, theCluster, authz.ClusterName) {
 		return true
 	}
@@ -99,31 +99,31 @@ func (a *rights) mayDelete(d *deletion) bool {
 }
 
 // deniedDeletion is the response to a denied item. The name of an id requires DESCRIBE.
-func (h *Handler) deniedDeletion(a *rights, d *deletion) kmsg.DeleteTopicsResponseTopic {
+func (h *Handler) deniedDeletion(a *permissions, d *deletion) kmsg.DeleteTopicsResponseTopic {
 	out := kmsg.NewDeleteTopicsResponseTopic()
 	out.Topic, out.TopicID = d.Topic, d.TopicID
 	if d.Topic == nil && a.sees(toDescribe, aTopic, d.topic.Name) {
 		out.Topic = new(d.topic.Name)
 	}
-	out.ErrorCode, out.ErrorMessage = h.count(kerr.TopicAuthorizationFailed), new(topicRefusal)
+	out.ErrorCode, out.ErrorMessage = h.count(kerr.TopicAuthorizationFailed), new(topicDenied)
 	return out
 }
 
 // deleteTopic deletes an authorized item. unconfirmed is the error of confirming the image that
 // it was resolved on.
-func (h *Handler) deleteTopic(ctx context.Context, d *deletion, unconfirmed error) topicResult {
+func (h *Handler) deleteTopic(ctx context.Context, d *deletion, unconfirmed error) itemResult {
 	byName, byID := d.Topic != nil, d.TopicID != (metafsm.TopicID{})
 	switch {
 	case byName && byID:
-		return refusal(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
+		return rejection(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
 	case !byName && !byID:
-		return refusal(kerr.InvalidRequest, "Neither topic name nor id were specified.")
+		return rejection(kerr.InvalidRequest, "Neither topic name nor id were specified.")
 	case byName && isInternal(*d.Topic), d.topic != nil && isInternal(d.topic.Name):
-		res := refusal(kerr.InvalidTopicException, "Internal topics cannot be deleted.")
+		res := rejection(kerr.InvalidTopicException, "Internal topics cannot be deleted.")
 		res.topic = d.byID()
 		return res
 	case unconfirmed != nil:
-		return topicResult{err: codeOf(unconfirmed), message: unconfirmed.Error(), topic: d.byID()}
+		return itemResult{err: codeOf(unconfirmed), message: unconfirmed.Error(), topic: d.byID()}
 	case d.topic == nil:
 		return d.unknown()
 	}
@@ -131,7 +131,7 @@ func (h *Handler) deleteTopic(ctx context.Context, d *deletion, unconfirmed erro
 	out, err := h.opts.Metadata.Propose(ctx, cmd)
 	switch {
 	case err != nil:
-		return topicResult{err: codeOf(err), message: err.Error(), topic: d.byID()}
+		return itemResult{err: codeOf(err), message: err.Error(), topic: d.byID()}
 	case out.Code == kerr.UnknownTopicID.Code: // another request deleted it first
 		return d.unknown()
 	}
@@ -147,9 +147,9 @@ func (d *deletion) byID() *metafsm.Topic {
 }
 
 // unknown is the result for a topic that does not exist.
-func (d *deletion) unknown() topicResult {
+func (d *deletion) unknown() itemResult {
 	if d.Topic != nil {
-		return refusal(kerr.UnknownTopicOrPartition, "there is no topic '%.300s'", *d.Topic)
+		return rejection(kerr.UnknownTopicOrPartition, "there is no topic '%.300s'", *d.Topic)
 	}
-	return refusal(kerr.UnknownTopicID, "there is no topic with this id")
+	return rejection(kerr.UnknownTopicID, "there is no topic with this id")
 }

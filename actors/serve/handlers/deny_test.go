@@ -155,10 +155,10 @@ func TestUndeclaredRequestsAreRejected(t *testing.T) {
 	serve := func(_ *Handler, _ *conn.Request, req kmsg.Request) (kmsg.Response, error) {
 		return req.ResponseKind(), nil
 	}
-	needs := []Right{{toAlter, theCluster}}
+	needs := []Permission{{toAlter, theCluster}}
 	for name, api := range map[string]API{
 		"no permission":               {sync: serve},
-		"empty list":                  {sync: serve, Needs: []Right{}},
+		"empty list":                  {sync: serve, Needs: []Permission{}},
 		"public with permissions":     {sync: serve, Needs: needs, Public: true},
 		"no field for the error":      {sync: serve, Needs: needs, Whole: true},
 		"unknown group request":       {async: (*Handler).group, Needs: needs},
@@ -190,13 +190,13 @@ func TestOtherCoordinatorTypesNeedClusterAction(t *testing.T) {
 // Goal: permissions that were never initialized allow nothing.
 func TestZeroRightsDenyEverything(t *testing.T) {
 	t.Parallel()
-	var a rights
+	var a permissions
 	require.False(t, a.sees(toDescribe, aTopic, secretName))
 	require.False(t, a.may(toRead, aTopic, secretName))
 	require.False(t, a.mayToCluster(toAlter))
 	require.Zero(t, a.authorized(true, aTopic, secretName))
 	require.Equal(t, kerr.ClusterAuthorizationFailed, a.mayProduce(nil))
-	allowed, _ := split(&a, toRead, aGroup, []string{secretName}, itsName)
+	allowed, _ := split(&a, toRead, aGroup, []string{secretName}, itself)
 	require.Empty(t, allowed)
 	h := new(Handler)
 	require.NotNil(t, h.restrictGroup(&a, kmsg.NewPtrHeartbeatRequest()).answer)

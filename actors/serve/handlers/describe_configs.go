@@ -20,7 +20,7 @@ func (h *Handler) describeConfigs(r *conn.Request, req kmsg.Request) (kmsg.Respo
 	q := req.(*kmsg.DescribeConfigsRequest)
 	resp := q.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	image := h.opts.Metadata.Image()
-	a := h.rightsOf(r)
+	a := h.permissionsOf(r)
 	for _, rq := range describedResources(q.Resources) {
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName = rq.ResourceType, rq.ResourceName
@@ -145,3 +145,5 @@ func (h *Handler) describeBrokerConfig(b *metafsm.Broker, names []string) []kmsg
 	slices.SortFunc(out, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
+
+func brokerName(id int32) string { return strconv.Itoa(int(id)) }

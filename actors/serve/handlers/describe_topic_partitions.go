@@ -37,7 +37,7 @@ func (h *Handler) describeTopicPartitions(r *conn.Request, req kmsg.Request) (km
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
-	a := h.rightsOf(r)
+	a := h.permissionsOf(r)
 	first := int32(0) // partition of the first topic
 	if q.Cursor != nil {
 		at, found := slices.BinarySearch(names, q.Cursor.Topic)
@@ -52,7 +52,7 @@ func (h *Handler) describeTopicPartitions(r *conn.Request, req kmsg.Request) (km
 	if all {
 		names = slices.DeleteFunc(names, func(name string) bool { return !a.sees(toDescribe, aTopic, name) })
 	} else {
-		names, hidden = split(&a, toDescribe, aTopic, names, itsName)
+		names, hidden = split(&a, toDescribe, aTopic, names, itself)
 	}
 	if len(names) > 0 && q.Cursor != nil && names[0] != q.Cursor.Topic {
 		first = 0 // the one that it was for is hidden

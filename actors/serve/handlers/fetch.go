@@ -136,8 +136,8 @@ const (
 	crowdedPause = 5 * time.Second
 )
 
-// fetchRoom is what a fetch needs only while it reads and answers.
-type fetchRoom struct {
+// fetchBuffers is what a fetch needs only while it reads and answers.
+type fetchBuffers struct {
 	reads     []partlog.Read
 	responses []protocol.FetchPartitionResponse
 }
@@ -149,15 +149,15 @@ func (c *fetchCall) shrink() bool {
 	}
 	c.releaseReads()
 	clear(c.responses)
-	c.h.rooms.Put(&fetchRoom{c.reads, c.responses})
+	c.h.buffers.Put(&fetchBuffers{c.reads, c.responses})
 	c.reads, c.responses = nil, nil
 	return true
 }
 
-// makeRoom sees to it that n partitions can be read.
-func (c *fetchCall) makeRoom(n int) {
+// growBuffers sees to it that n partitions can be read.
+func (c *fetchCall) growBuffers(n int) {
 	if cap(c.reads) < n {
-		if room, ok := c.h.rooms.Get().(*fetchRoom); ok {
+		if room, ok := c.h.buffers.Get().(*fetchBuffers); ok {
 			c.reads, c.responses = room.reads, room.responses
 		}
 	}
@@ -231,7 +231,7 @@ func (c *fetchCall) hold(bytes int64) {
 // readAll reads what all wanted partitions have, within the byte limits. It reports
 // whether the response need not wait for more.
 func (c *fetchCall) readAll() (enough bool) {
-	c.makeRoom(len(c.wanted))
+	c.growBuffers(len(c.wanted))
 	image := c.h.opts.Metadata.Image()
 	room := c.reserve()
 	least := min(int(c.req.MinBytes), room)
@@ -356,7 +356,7 @@ func (c *fetchCall) read(image *metafsm.Image, p *sessionPartition, out *protoco
 
 // mayFollow tells if the client may fetch as replicas of Kafka do.
 func (c *fetchCall) mayFollow() bool {
-	a := c.h.rightsOf(c.r)
+	a := c.h.permissionsOf(c.r)
 	return a.mayToCluster(toActForCluster)
 }
 
@@ -514,7 +514,7 @@ func (c *fetchCall) respond(s *session) {
 	kept, failed := 0, false
 	for i, p := range c.wanted {
 		out := &c.responses[i]
-		failed = failed || ofCluster(out.ErrorCode)
+		failed = failed || isClusterFault(out.ErrorCode)
 		if out.ErrorCode != 0 {
 			c.h.metrics.errors.WithLabelValues(kerr.TypedErrorForCode(out.ErrorCode).Message).Inc()
 		}
@@ -523,7 +523,7 @@ func (c *fetchCall) respond(s *session) {
 			p.handle.Traffic.BytesOut.Add(int64(read.Bytes))
 			p.handle.Traffic.RecordsOut.Add(read.Next - p.offset)
 		}
-		if !s.news(p, out, &c.reads[i]) {
+		if !s.include(p, out, &c.reads[i]) {
 			continue
 		}
 		c.responses[kept] = *out

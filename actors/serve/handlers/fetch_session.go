@@ -68,7 +68,7 @@ type sessionPartition struct {
 	lastEpoch   int32
 	offset      int64
 
-	toldHigh, toldStart int64
+	sentHigh, sentStart int64
 	forgotten           bool
 
 	handle *partition.Handle // of the read in progress, nil if it failed
@@ -89,7 +89,7 @@ type connSessions struct{ list []*session }
 // local is what handlers keep of a connection.
 type local struct {
 	sessions connSessions
-	topics   topicRights
+	topics   topicPermissions
 }
 
 func localOf(c *conn.Conn) *local {
@@ -210,7 +210,7 @@ func (s *session) update(q *protocol.FetchRequest) {
 			key := partitionKey{string(t.Name), t.ID, t.Partitions[j].Index}
 			p := s.index[key]
 			if p == nil {
-				p = &sessionPartition{id: t.ID, index: key.index, toldHigh: -1, toldStart: -1}
+				p = &sessionPartition{id: t.ID, index: key.index, sentHigh: -1, sentStart: -1}
 				if t.Name != nil {
 					p.name = []byte(key.name)
 				}
@@ -264,9 +264,9 @@ func (s *session) order(dst []*sessionPartition) []*sessionPartition {
 	return append(dst, s.parts[:s.rotate]...)
 }
 
-// news tells if a partition belongs into the response, and notes what the
+// include tells if a partition belongs into the response, and notes what the
 // client is told.
-func (s *session) news(p *sessionPartition, out *protocol.FetchPartitionResponse, read *partlog.Read) bool {
+func (s *session) include(p *sessionPartition, out *protocol.FetchPartitionResponse, read *partlog.Read) bool {
 	if s.id == 0 {
 		return true
 	}
@@ -277,10 +277,10 @@ func (s *session) news(p *sessionPartition, out *protocol.FetchPartitionResponse
 		s.passedOver = p
 	}
 	changed := read.Bytes > 0 || out.ErrorCode != 0 || out.DivergingEpoch != nil || out.PreferredReadReplica >= 0 ||
-		out.HighWatermark != p.toldHigh || out.LogStartOffset != p.toldStart
-	p.toldHigh, p.toldStart = out.HighWatermark, out.LogStartOffset
+		out.HighWatermark != p.sentHigh || out.LogStartOffset != p.sentStart
+	p.sentHigh, p.sentStart = out.HighWatermark, out.LogStartOffset
 	if out.ErrorCode != 0 {
-		p.toldHigh = -1 // repeat it until the client reacts
+		p.sentHigh = -1 // repeat it until the client reacts
 	}
 	return changed || !s.incremental
 }

@@ -24,7 +24,7 @@ func TestForgettingKeepsThePlace(t *testing.T) {
 		first := s.order(nil)[:2]
 		*change = protocol.FetchRequest{Topics: []protocol.FetchTopic{{Name: []byte("t")}}, Forgotten: []protocol.ForgottenTopic{{Name: []byte("t")}}}
 		for _, p := range first {
-			s.news(p, &protocol.FetchPartitionResponse{}, &partlog.Read{Bytes: 1})
+			s.include(p, &protocol.FetchPartitionResponse{}, &partlog.Read{Bytes: 1})
 			change.Forgotten[0].Partitions = append(change.Forgotten[0].Partitions, p.index)
 		}
 		for _, index := range sent[max(0, len(sent)-2):] { // which is consumed by now

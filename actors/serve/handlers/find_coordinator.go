@@ -31,11 +31,11 @@ const TransactionsPartitions = 50
 // Version notes: v4 asks for many keys at once (KIP-699).
 func (h *Handler) findCoordinator(r *conn.Request, req kmsg.Request) {
 	q := req.(*kmsg.FindCoordinatorRequest)
-	keys := once(q.CoordinatorKeys, itself)
+	keys := dedupe(q.CoordinatorKeys, itself)
 	if q.Version < 4 {
 		keys = []string{q.CoordinatorKey}
 	}
-	a := h.rightsOf(r)
+	a := h.permissionsOf(r)
 	keys, hidden := splitIf(keys, func(key *string) bool { return a.mayFind(q.CoordinatorType, *key) })
 	unsettled := func() bool {
 		image := h.opts.Metadata.Image()
@@ -52,7 +52,7 @@ func (h *Handler) findCoordinator(r *conn.Request, req kmsg.Request) {
 
 // mayFind reports whether the client may look up a coordinator. Other types than groups and
 // transactions require CLUSTER_ACTION, like Kafka's share coordinator.
-func (a *rights) mayFind(kind int8, key string) bool {
+func (a *permissions) mayFind(kind int8, key string) bool {
 	switch kind {
 	case groupCoordinator:
 		return a.may(toDescribe, aGroup, key)

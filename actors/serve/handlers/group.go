@@ -30,18 +30,10 @@ func (h *Handler) group(r *conn.Request, req kmsg.Request) {
 		}
 		r.DropFrame()
 	}
-	a := h.rightsOf(r)
+	a := h.permissionsOf(r)
 	rest := h.restrictGroup(&a, req)
 	if h.finished(r, rest) {
 		return
 	}
 	h.opts.Coordinators.Handle(req, clientOf(r), h.byCoordinator(r, req, rest))
-}
-
-// countCode notes the error of an answer that a coordinator made.
-func (h *Handler) countCode(code int16) bool {
-	if code != 0 {
-		h.count(kerr.TypedErrorForCode(code))
-	}
-	return false
 }

@@ -3,6 +3,7 @@ package handlers
 import (
 	"context"
 	"fmt"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -127,7 +128,7 @@ type Handler struct {
 
 	turns   *runtime.Credits // of requests for many partitions
 	fetches sync.Pool        // of *fetchCall
-	rooms   sync.Pool        // of *fetchRoom
+	buffers sync.Pool        // of *fetchBuffers
 
 	misdirected atomic.Int64
 	unsent      atomic.Int64 // bytes of records in fetch responses, see fetchCall.hold
@@ -186,7 +187,7 @@ func (h *Handler) Serve(r *conn.Request) error {
 	if err != nil {
 		return &conn.ProtocolError{Err: err}
 	}
-	if h.refusesWhole(r, api.API) {
+	if h.deniesWhole(r, api.API) {
 		resp := h.wholeRefusal(req)
 		if resp == nil {
 			return &conn.ProtocolError{Err: fmt.Errorf("%v is denied, and its response has no field for the error", api.Key)}
@@ -209,7 +210,7 @@ func (h *Handler) Serve(r *conn.Request) error {
 // respond encodes and sends a response.
 func (h *Handler) respond(r *conn.Request, resp kmsg.Response) {
 	h.opts.Audit.Answered(r, resp)
-	h.answered(r, anyErrorCode(resp, ofCluster))
+	h.answered(r, anyErrorCode(resp, isClusterFault))
 	resp.SetVersion(r.Header.Version)
 	r.Respond(protocol.AppendResponseFrame(r.Scratch(), r.Header.CorrelationID, resp))
 }
@@ -278,4 +279,12 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	}
 	reg.MustRegister(m.requests, m.failed, m.seconds, m.errors, m.produced, m.produceB, m.fetchedB)
 	return m
+}
+
+func hostOnly(addr string) string {
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		return addr
+	}
+	return host
 }

@@ -21,7 +21,7 @@ const noTransactions = "Transactions are not served yet: finish the upgrade of t
 // fences nothing and breaks no rule.
 func (h *Handler) initProducerID(r *conn.Request, req kmsg.Request) {
 	q := req.(*kmsg.InitProducerIDRequest)
-	a := h.rightsOf(r)
+	a := h.permissionsOf(r)
 	if e := a.mayProduce(q.TransactionalID); e != nil {
 		h.respond(r, txnfsm.ErrorResponse(q, h.count(e)))
 		return
@@ -55,4 +55,16 @@ func (h *Handler) newProducer(r *conn.Request, q *kmsg.InitProducerIDRequest) km
 	}
 	resp.ProducerID, resp.ProducerEpoch = id, 0
 	return resp
+}
+
+// mayProduce returns the error that denies the client a producer id, or nil. Without a
+// transactional id, WRITE on any topic is enough.
+func (a *permissions) mayProduce(transactionalID *string) *kerr.Error {
+	switch {
+	case transactionalID != nil && !a.may(toWrite, aTransaction, *transactionalID):
+		return kerr.TransactionalIDAuthorizationFailed
+	case transactionalID == nil && !a.seesAny(toWrite, aTopic) && !a.mayToCluster(toWriteIdempotently):
+		return kerr.ClusterAuthorizationFailed
+	}
+	return nil
 }

@@ -1,9 +1,6 @@
 package handlers
 
 import (
-	"context"
-	"net"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,12 +20,12 @@ import (
 func (h *Handler) metadata(r *conn.Request, req kmsg.Request) {
 	q := req.(*kmsg.MetadataRequest)
 	if q.Topics != nil {
-		q.Topics = once(q.Topics, askedTopic)
+		q.Topics = dedupe(q.Topics, askedTopic)
 	}
 	if q.Version == 0 && len(q.Topics) == 0 {
 		q.Topics = nil
 	}
-	a := h.rightsOf(r)
+	a := h.permissionsOf(r)
 	hidden, missing := h.restrictMetadata(&a, q)
 	if len(missing) > 0 {
 		h.autoCreate(r, missing)
@@ -52,7 +49,7 @@ func mayCreate(q *kmsg.MetadataRequest) bool { return q.Version < 4 || q.AllowAu
 // which do not reveal whether a name exists, and the only names that may be auto-created.
 //
 // An unknown id cannot be authorized, so it is removed too: a later image might have it.
-func (h *Handler) restrictMetadata(a *rights, q *kmsg.MetadataRequest) (hidden []kmsg.MetadataResponseTopic, missing []string) {
+func (h *Handler) restrictMetadata(a *permissions, q *kmsg.MetadataRequest) (hidden []kmsg.MetadataResponseTopic, missing []string) {
 	image := h.opts.Metadata.Image()
 	creates := h.opts.Config.AutoCreateTopics && mayCreate(q)
 	q.Topics, _ = splitIf(q.Topics, func(t *kmsg.MetadataRequestTopic) bool {
@@ -78,7 +75,7 @@ func (h *Handler) restrictMetadata(a *rights, q *kmsg.MetadataRequest) (hidden [
 }
 
 // isWide tells if a request asks for many partitions.
-func (h *Handler) isWide(a *rights, q *kmsg.MetadataRequest) bool {
+func (h *Handler) isWide(a *permissions, q *kmsg.MetadataRequest) bool {
 	n := 0
 	for t := range h.topicsOf(a, q) {
 		if n += len(t.Partitions); n >= wideFrom {
@@ -103,7 +100,7 @@ func askedTopic(t *kmsg.MetadataRequestTopic) topicKey {
 
 // topicsOf returns the topics that a request asks for and that exist. No list stands for all
 // that the client may know.
-func (h *Handler) topicsOf(a *rights, q *kmsg.MetadataRequest) func(yield func(*metafsm.Topic) bool) {
+func (h *Handler) topicsOf(a *permissions, q *kmsg.MetadataRequest) func(yield func(*metafsm.Topic) bool) {
 	image := h.opts.Metadata.Image()
 	if q.Topics == nil {
 		return func(yield func(*metafsm.Topic) bool) {
@@ -127,7 +124,7 @@ func (h *Handler) topicsOf(a *rights, q *kmsg.MetadataRequest) func(yield func(*
 	}
 }
 
-func (h *Handler) metadataResponse(r *conn.Request, a *rights, q *kmsg.MetadataRequest, hidden []kmsg.MetadataResponseTopic) kmsg.Response {
+func (h *Handler) metadataResponse(r *conn.Request, a *permissions, q *kmsg.MetadataRequest, hidden []kmsg.MetadataResponseTopic) kmsg.Response {
 	resp := q.ResponseKind().(*kmsg.MetadataResponse)
 	resp.AuthorizedOperations = a.authorized(q.IncludeClusterAuthorizedOperations, theCluster, authz.ClusterName)
 	image := h.opts.Metadata.Image()
@@ -225,45 +222,6 @@ func (d *describer) topic(t *metafsm.Topic) kmsg.MetadataResponseTopic {
 	return out
 }
 
-// leaderOf returns the node that leads a partition and its leader epoch. The node is -1 if
-// no leader is ready; then the epoch is that of the last one, so that clients do not take
-// an older answer for a newer one, and -1 if none is known. A leader whose epoch has not
-// started yet is no leader to clients (R7). Of a shard that is not hosted here, or whose
-// replica here is cut off, the leader's announcement is told (R9). A new partition has a
-// leader before the nodes have opened it: who comes too early is told to try again there.
-func (h *Handler) leaderOf(image *metafsm.Image, p *metafsm.Partition) (node, epoch int32) {
-	shard := image.Shard(p.Shard)
-	if shard == nil {
-		return -1, -1
-	}
-	hd := h.opts.Partitions.Get(p.ID)
-	if hd == nil {
-		if l, ok := h.opts.Leaders.Leader(p.Shard); ok {
-			return l.NodeID, p.EpochBase + int32(l.Term)
-		}
-		return -1, -1
-	}
-	role := hd.Role.Load()
-	newer := role.Term
-	if role.Leader != 0 {
-		newer++
-	}
-	if l, ok := h.opts.Leaders.Known(h.opts.Config.BrokerID, p.Shard, newer); ok {
-		return l.NodeID, hd.EpochBase + int32(l.Term)
-	}
-	if role.Leader != 0 && (!role.Local || role.Ready) {
-		for _, rep := range shard.Replicas {
-			if rep.ReplicaID == role.Leader {
-				return rep.NodeID, hd.LeaderEpoch(role)
-			}
-		}
-	}
-	if term := h.opts.Leaders.LastTerm(p.Shard); term != 0 {
-		return -1, hd.EpochBase + int32(term)
-	}
-	return -1, -1
-}
-
 // describeBrokers lists the brokers that are not fenced as seen through a listener, and who
 // leads though the controller may not reach it and has fenced it. Who is merely out of this
 // node's reach stays: this one may be cut off, and clients ask only whom they were told of.
@@ -300,13 +258,6 @@ func (h *Handler) controller() int32 {
 	return h.opts.Config.BrokerID
 }
 
-// isAway tells if a broker is fenced or, while nobody leads the metadata who would do it, out
-// of reach of this one.
-func (h *Handler) isAway(b *metafsm.Broker) bool {
-	self := h.opts.Config.BrokerID
-	return b.Fenced || b.ID != self && h.opts.Controller() < 0 && !h.opts.Leaders.Reaches(self, b.ID)
-}
-
 // listenerOf returns a broker's address on the named listener; b may be nil.
 func listenerOf(b *metafsm.Broker, name string) (host string, port int32, ok bool) {
 	if b == nil {
@@ -319,80 +270,3 @@ func listenerOf(b *metafsm.Broker, name string) (host string, port int32, ok boo
 	}
 	return "", 0, false
 }
-
-// Types of endpoints in DescribeCluster (KIP-919).
-const (
-	endpointBroker     = 1
-	endpointController = 2
-)
-
-// describeCluster serves DescribeCluster 0-2.
-func (h *Handler) describeCluster(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
-	q := req.(*kmsg.DescribeClusterRequest)
-	resp := q.ResponseKind().(*kmsg.DescribeClusterResponse)
-	image := h.opts.Metadata.Image()
-	resp.EndpointType = endpointBroker
-	if q.Version >= 1 && q.EndpointType != endpointBroker {
-		// Controllers have no listener of their own: they are the brokers.
-		e := kerr.UnsupportedEndpointType
-		if q.EndpointType == endpointController {
-			e = kerr.MismatchedEndpointType
-		}
-		resp.ErrorCode = h.count(e)
-		resp.ErrorMessage = new("controllers have no endpoints of their own, ask for brokers")
-		return resp, nil
-	}
-	resp.ClusterID, resp.ControllerID = image.ClusterID(), h.controller()
-	a := h.rightsOf(r)
-	resp.ClusterAuthorizedOperations = a.authorized(q.IncludeClusterAuthorizedOperations, theCluster, authz.ClusterName)
-	for _, b := range image.Brokers() {
-		host, port, ok := listenerOf(b, r.Conn.Listener())
-		away := h.isAway(b)
-		if !ok || b.Fenced && !q.IncludeFencedBrokers {
-			continue
-		}
-		cb := kmsg.NewDescribeClusterResponseBroker()
-		cb.NodeID, cb.Host, cb.Port, cb.IsFenced = b.ID, host, port, away
-		if b.Rack != "" {
-			cb.Rack = new(b.Rack)
-		}
-		resp.Brokers = append(resp.Brokers, cb)
-	}
-	return resp, nil
-}
-
-// deletedCheck is how often a wait for a partition to open looks if it still exists.
-const deletedCheck = 250 * time.Millisecond
-
-// waitOpen waits until the partitions are open as far as this node hosts them,
-// are deleted again, or ctx ends.
-func (h *Handler) waitOpen(ctx context.Context, partitions []metafsm.Partition) {
-	image := h.opts.Metadata.Image()
-	for i := range partitions {
-		shard := image.Shard(partitions[i].Shard)
-		if shard == nil {
-			continue
-		}
-		if _, here := shard.Replica(h.opts.Config.BrokerID); !here {
-			continue
-		}
-		for open := false; !open; {
-			short, cancel := context.WithTimeout(ctx, deletedCheck)
-			open = h.opts.Partitions.WaitOpen(short, partitions[i].ID)
-			cancel()
-			if _, _, exists := h.opts.Metadata.Image().Partition(partitions[i].ID); ctx.Err() != nil || !exists {
-				return
-			}
-		}
-	}
-}
-
-func hostOnly(addr string) string {
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		return addr
-	}
-	return host
-}
-
-func brokerName(id int32) string { return strconv.Itoa(int(id)) }

@@ -78,7 +78,7 @@ func (h *Handler) produce(r *conn.Request) error {
 	c.prepare()
 	now := h.opts.Now()
 	image := h.opts.Metadata.Image()
-	mayTransact := !h.guards(r.Conn) || c.mayTransact()
+	mayTransact := !h.needsACLs(r.Conn) || c.mayTransact()
 	at := 0
 	for i := range c.req.Topics {
 		rt := &c.req.Topics[i]
@@ -120,20 +120,12 @@ func (c *produceCall) mayTransact() bool {
 	for i := range c.req.Topics {
 		for j := range c.req.Topics[i].Partitions {
 			if b := batch.Batch(c.req.Topics[i].Partitions[j].Records); len(b) >= batch.HeaderSize && b.IsTransactional() {
-				a := c.h.rightsOf(c.r)
+				a := c.h.permissionsOf(c.r)
 				return c.req.TransactionalID != nil && a.may(toWrite, aTransaction, string(c.req.TransactionalID))
 			}
 		}
 	}
 	return true
-}
-
-// topicOf finds a topic by id if one is given, else by name.
-func topicOf(image *metafsm.Image, name []byte, id metafsm.TopicID) *metafsm.Topic {
-	if id != (metafsm.TopicID{}) {
-		return image.TopicByID(id)
-	}
-	return image.TopicBytes(name)
 }
 
 // prepare lays out the response.
@@ -353,7 +345,7 @@ func (c *produceCall) answer() {
 	c.nameLeaders()
 	failed := false
 	for i := range c.responses {
-		failed = failed || ofCluster(c.responses[i].ErrorCode)
+		failed = failed || isClusterFault(c.responses[i].ErrorCode)
 	}
 	c.h.answered(c.r, failed)
 	dst, start := protocol.BeginFrame(c.r.Scratch())

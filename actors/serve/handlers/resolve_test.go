@@ -189,7 +189,7 @@ func TestDeniedTopicsAreInErrorResponses(t *testing.T) {
 	n.intercept = func(r *conn.Request) error {
 		req, err := protocol.DecodeRequest(r.Header.Key, r.Header.Version, r.Body)
 		if err == nil {
-			a := n.h.rightsOf(r)
+			a := n.h.permissionsOf(r)
 			(&coordinated{n.h, req, n.h.restrictGroup(&a, req)}).Late(r)
 		}
 		return err

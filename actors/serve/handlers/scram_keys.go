@@ -44,12 +44,12 @@ func inOrderOfChange(all []*metafsm.Credential) []*metafsm.Credential {
 }
 
 // planKeys is planUpsertion for the sealed keys from a backup.
-func planKeys(image *metafsm.Image, cmd *metafsm.SetCredentials, u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion, sealed []byte, secrets []metafsm.Secret) topicResult {
+func planKeys(image *metafsm.Image, cmd *metafsm.SetCredentials, u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion, sealed []byte, secrets []metafsm.Secret) itemResult {
 	for _, secret := range secrets {
 		keys, err := scram.OpenKeys(scram.Mechanism(u.Mechanism), int(u.Iterations), u.Name, string(secret), sealed) //nolint:gosec // an unknown one is rejected
 		if err == nil {
 			return planCredential(image, cmd, metafsm.NewCredential(u.Name, &keys))
 		}
 	}
-	return refusal(kerr.UnacceptableCredential, "The credential is encrypted and can be restored only by a cluster with the same bundle")
+	return rejection(kerr.UnacceptableCredential, "The credential is encrypted and can be restored only by a cluster with the same bundle")
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -36,15 +37,15 @@ type topicSpec struct {
 	internal   bool
 }
 
-// topicResult is what became of a topicSpec.
-type topicResult struct {
+// itemResult is what became of a topicSpec.
+type itemResult struct {
 	err     *kerr.Error // nil for success
 	message string
 	topic   *metafsm.Topic
 }
 
-func refusal(e *kerr.Error, format string, args ...any) topicResult {
-	return topicResult{err: e, message: fmt.Sprintf(format, args...)}
+func rejection(e *kerr.Error, format string, args ...any) itemResult {
+	return itemResult{err: e, message: fmt.Sprintf(format, args...)}
 }
 
 // planAttempts bounds how often a change is planned again because the image
@@ -53,33 +54,13 @@ const planAttempts = 10
 
 // createTopic creates a topic and waits until it can be used; with
 // validateOnly it only says what would happen.
-func (h *Handler) createTopic(ctx context.Context, spec *topicSpec, validateOnly bool) topicResult {
+func (h *Handler) createTopic(ctx context.Context, spec *topicSpec, validateOnly bool) itemResult {
 	var id metafsm.TopicID
 	if _, err := rand.Read(id[:]); err != nil {
-		return refusal(kerr.UnknownServerError, "random topic id: %v", err)
+		return rejection(kerr.UnknownServerError, "random topic id: %v", err)
 	}
-	return h.change(ctx, validateOnly, func(image *metafsm.Image) (metafsm.Command, []metafsm.CreateShard, topicResult) {
+	return h.change(ctx, validateOnly, func(image *metafsm.Image) (metafsm.Command, []metafsm.CreateShard, itemResult) {
 		return h.planTopic(image, spec, id)
-	})
-}
-
-// growTopic adds partitions until the topic has count of them.
-func (h *Handler) growTopic(ctx context.Context, name string, count int32, manual [][]int32, validateOnly bool) topicResult {
-	return h.change(ctx, validateOnly, func(image *metafsm.Image) (metafsm.Command, []metafsm.CreateShard, topicResult) {
-		t := image.Topic(name)
-		switch {
-		case t == nil:
-			return nil, nil, refusal(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", name)
-		case t.Internal:
-			return nil, nil, refusal(kerr.InvalidPartitions, "The number of partitions of internal topics is fixed.")
-		}
-		plan, err := placement.NewPlanner(image, h.opts.Config.Placement).Grow(t, int(count), manual)
-		if err != nil {
-			return nil, nil, placementRefusal(err)
-		}
-		return &metafsm.CreatePartitions{
-			Topic: name, Count: count, Shards: plan.Shards, Terms: metafsm.TermsOf(image, h.opts.Leaders.Terms()),
-		}, plan.NewShards, topicResult{}
 	})
 }
 
@@ -88,8 +69,8 @@ func (h *Handler) growTopic(ctx context.Context, name string, count int32, manua
 // node may be behind: it answers without a proposal only once it is sure,
 // so that who is told that a topic was deleted can create it again anywhere.
 func (h *Handler) change(ctx context.Context, validateOnly bool,
-	plan func(*metafsm.Image) (metafsm.Command, []metafsm.CreateShard, topicResult),
-) topicResult {
+	plan func(*metafsm.Image) (metafsm.Command, []metafsm.CreateShard, itemResult),
+) itemResult {
 	confirmed := false
 	for range planAttempts {
 		image := h.opts.Metadata.Image()
@@ -103,7 +84,7 @@ func (h *Handler) change(ctx context.Context, validateOnly bool,
 		switch {
 		case decided && !confirmed:
 			if err := h.opts.Metadata.Confirm(ctx); err != nil {
-				return topicResult{err: codeOf(err), message: err.Error()}
+				return itemResult{err: codeOf(err), message: err.Error()}
 			}
 			confirmed = true
 			continue
@@ -119,7 +100,7 @@ func (h *Handler) change(ctx context.Context, validateOnly bool,
 		out, err := h.opts.Metadata.Propose(ctx, cmd)
 		switch {
 		case err != nil:
-			return topicResult{err: codeOf(err), message: err.Error()}
+			return itemResult{err: codeOf(err), message: err.Error()}
 		case out.Stale:
 			continue
 		case out.Code == 0:
@@ -127,7 +108,7 @@ func (h *Handler) change(ctx context.Context, validateOnly bool,
 		}
 		return fromResult(&out)
 	}
-	return refusal(kerr.RequestTimedOut, "the cluster's metadata changed too often meanwhile")
+	return rejection(kerr.RequestTimedOut, "the cluster's metadata changed too often meanwhile")
 }
 
 func commandsOf(shards []metafsm.CreateShard) []metafsm.Command {
@@ -138,29 +119,29 @@ func commandsOf(shards []metafsm.CreateShard) []metafsm.Command {
 	return out
 }
 
-func (h *Handler) createShards(ctx context.Context, shards []metafsm.CreateShard) topicResult {
+func (h *Handler) createShards(ctx context.Context, shards []metafsm.CreateShard) itemResult {
 	for i := range shards {
 		out, err := h.opts.Metadata.Propose(ctx, &shards[i])
 		if err != nil {
-			return topicResult{err: codeOf(err), message: err.Error()}
+			return itemResult{err: codeOf(err), message: err.Error()}
 		}
 		if out.Code != 0 && !out.Stale {
 			return fromResult(&out)
 		}
 	}
-	return topicResult{}
+	return itemResult{}
 }
 
-func placementRefusal(err error) topicResult {
+func placementError(err error) itemResult {
 	if p, ok := errors.AsType[*placement.Error](err); ok {
-		return topicResult{err: kerr.TypedErrorForCode(p.Code), message: p.Message}
+		return itemResult{err: kerr.TypedErrorForCode(p.Code), message: p.Message}
 	}
-	return refusal(kerr.UnknownServerError, "%s", err.Error())
+	return rejection(kerr.UnknownServerError, "%s", err.Error())
 }
 
 // fromResult translates the metadata machine's answer.
-func fromResult(res *metafsm.Result) topicResult {
-	out := topicResult{message: res.Message, topic: res.Topic}
+func fromResult(res *metafsm.Result) itemResult {
+	out := itemResult{message: res.Message, topic: res.Topic}
 	if res.Code != 0 {
 		out.err = kerr.TypedErrorForCode(res.Code)
 	}
@@ -168,9 +149,9 @@ func fromResult(res *metafsm.Result) topicResult {
 }
 
 // planTopic turns a spec into a command on an image.
-func (h *Handler) planTopic(image *metafsm.Image, spec *topicSpec, id metafsm.TopicID) (metafsm.Command, []metafsm.CreateShard, topicResult) {
-	fail := func(e *kerr.Error, message string) (metafsm.Command, []metafsm.CreateShard, topicResult) {
-		return nil, nil, topicResult{err: e, message: message}
+func (h *Handler) planTopic(image *metafsm.Image, spec *topicSpec, id metafsm.TopicID) (metafsm.Command, []metafsm.CreateShard, itemResult) {
+	fail := func(e *kerr.Error, message string) (metafsm.Command, []metafsm.CreateShard, itemResult) {
+		return nil, nil, itemResult{err: e, message: message}
 	}
 	if reason := metafsm.CheckTopicName(spec.name); reason != "" {
 		return fail(kerr.InvalidTopicException, reason)
@@ -195,12 +176,12 @@ func (h *Handler) planTopic(image *metafsm.Image, spec *topicSpec, id metafsm.To
 		Partitions: int(count), Factor: spec.factor, Internal: spec.internal, Manual: spec.assignment,
 	})
 	if err != nil {
-		return nil, nil, placementRefusal(err)
+		return nil, nil, placementError(err)
 	}
 	return &metafsm.CreateTopic{
 		Name: spec.name, ID: id, Internal: spec.internal, Factor: plan.Factor, FollowsTarget: plan.FollowsTarget,
 		Shards: plan.Shards, Overrides: overrides(spec.configs), Terms: metafsm.TermsOf(image, h.opts.Leaders.Terms()),
-	}, plan.NewShards, topicResult{}
+	}, plan.NewShards, itemResult{}
 }
 
 func overrides(configs map[string]*string) []metafsm.Override {
@@ -212,4 +193,30 @@ func overrides(configs map[string]*string) []metafsm.Override {
 	}
 	slices.SortFunc(out, func(a, b metafsm.Override) int { return strings.Compare(a.Key, b.Key) })
 	return out
+}
+
+// deletedCheck is how often a wait for a partition to open looks if it still exists.
+const deletedCheck = 250 * time.Millisecond
+
+// waitOpen waits until the partitions are open as far as this node hosts them,
+// are deleted again, or ctx ends.
+func (h *Handler) waitOpen(ctx context.Context, partitions []metafsm.Partition) {
+	image := h.opts.Metadata.Image()
+	for i := range partitions {
+		shard := image.Shard(partitions[i].Shard)
+		if shard == nil {
+			continue
+		}
+		if _, here := shard.Replica(h.opts.Config.BrokerID); !here {
+			continue
+		}
+		for open := false; !open; {
+			short, cancel := context.WithTimeout(ctx, deletedCheck)
+			open = h.opts.Partitions.WaitOpen(short, partitions[i].ID)
+			cancel()
+			if _, _, exists := h.opts.Metadata.Image().Partition(partitions[i].ID); ctx.Err() != nil || !exists {
+				return
+			}
+		}
+	}
 }

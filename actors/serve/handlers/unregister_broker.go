@@ -18,7 +18,7 @@ func (h *Handler) unregisterBroker(r *conn.Request, req kmsg.Request) (kmsg.Resp
 	res, err := h.opts.Metadata.Propose(ctx, &metafsm.RemoveBroker{ID: q.BrokerID})
 	out := fromResult(&res)
 	if err != nil {
-		out = topicResult{err: codeOf(err), message: err.Error()}
+		out = itemResult{err: codeOf(err), message: err.Error()}
 	}
 	if out.err != nil {
 		resp.ErrorCode, resp.ErrorMessage = h.count(out.err), new(out.message)

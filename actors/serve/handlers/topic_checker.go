@@ -14,7 +14,7 @@ import (
 // returns nil if it is allowed. ACLs match names and an id never changes its name, so the decision
 // holds for later images too. An id that the image lacks cannot be authorized. It is rejected
 // here, because the next lookup might find it.
-func (a *rights) checkTopic(image *metafsm.Image, op kmsg.ACLOperation, byID bool, name string, id metafsm.TopicID) *kerr.Error {
+func (a *permissions) checkTopic(image *metafsm.Image, op kmsg.ACLOperation, byID bool, name string, id metafsm.TopicID) *kerr.Error {
 	if a.unrestricted {
 		return nil
 	}
@@ -34,14 +34,14 @@ func (a *rights) checkTopic(image *metafsm.Image, op kmsg.ACLOperation, byID boo
 // topicChecker authorizes the topics of one request to a group coordinator.
 type topicChecker struct {
 	metadata  Metadata
-	a         *rights
+	a         *permissions
 	op        kmsg.ACLOperation
 	byID      bool
 	image     *metafsm.Image
 	confirmed bool
 }
 
-func (h *Handler) newTopicChecker(a *rights, op kmsg.ACLOperation, byID bool) *topicChecker {
+func (h *Handler) newTopicChecker(a *permissions, op kmsg.ACLOperation, byID bool) *topicChecker {
 	return &topicChecker{metadata: h.opts.Metadata, a: a, op: op, byID: byID, image: h.opts.Metadata.Image()}
 }
 
@@ -61,3 +61,10 @@ func (c *topicChecker) check(name string, id metafsm.TopicID) *kerr.Error {
 	}
 	return c.a.checkTopic(c.image, c.op, c.byID, name, id)
 }
+
+// Versions from which requests name topics by id.
+const (
+	commitByIDFrom    = 10
+	txnCommitByIDFrom = 6
+	offsetsByIDFrom   = 10
+)

@@ -2,8 +2,6 @@ package handlers
 
 import (
 	"context"
-	"maps"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -61,7 +59,7 @@ type reassign struct {
 // run plans and proposes, again if the metadata were overtaken. The plan would do on the
 // image that it was made for, so whatever is refused was overtaken: a move that ends gives
 // the partition another id.
-func (a *reassign) run(ctx context.Context) topicResult {
+func (a *reassign) run(ctx context.Context) itemResult {
 	for range planAttempts {
 		image := a.h.opts.Metadata.Image()
 		cmds, res := a.plan(image)
@@ -76,37 +74,37 @@ func (a *reassign) run(ctx context.Context) topicResult {
 		for i := 0; i < len(cmds) && done; i++ {
 			out, err := a.h.opts.Metadata.Propose(ctx, cmds[i])
 			if err != nil {
-				return topicResult{err: codeOf(err), message: err.Error()}
+				return itemResult{err: codeOf(err), message: err.Error()}
 			}
 			done = out.Code == 0
 		}
 		if done {
-			return topicResult{}
+			return itemResult{}
 		}
 	}
-	return refusal(kerr.RequestTimedOut, "the cluster's metadata changed too often meanwhile")
+	return rejection(kerr.RequestTimedOut, "the cluster's metadata changed too often meanwhile")
 }
 
 // plan returns the commands that bring the partition where it shall be.
-func (a *reassign) plan(image *metafsm.Image) ([]metafsm.Command, topicResult) {
+func (a *reassign) plan(image *metafsm.Image) ([]metafsm.Command, itemResult) {
 	t := image.Topic(a.topic)
 	if t == nil || a.index < 0 || int(a.index) >= len(t.Partitions) {
-		return nil, refusal(kerr.UnknownTopicOrPartition, "There is no partition %d of topic '%s'.", a.index, a.topic)
+		return nil, rejection(kerr.UnknownTopicOrPartition, "There is no partition %d of topic '%s'.", a.index, a.topic)
 	}
 	p := t.Partitions[a.index]
 	m := image.Move(p.ID)
 	if a.replicas == nil {
 		if m == nil {
-			return nil, refusal(kerr.NoReassignmentInProgress, "Partition %d of topic '%s' is not being reassigned.", a.index, a.topic)
+			return nil, rejection(kerr.NoReassignmentInProgress, "Partition %d of topic '%s' is not being reassigned.", a.index, a.topic)
 		}
-		return []metafsm.Command{&metafsm.CancelMove{Partition: p.ID, NewID: m.NewID}}, topicResult{}
+		return []metafsm.Command{&metafsm.CancelMove{Partition: p.ID, NewID: m.NewID}}, itemResult{}
 	}
 	if has := image.Shard(p.Shard).Voters(); a.keepFactor && len(a.replicas) != has {
-		return nil, refusal(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d.", has, len(a.replicas))
+		return nil, rejection(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d.", has, len(a.replicas))
 	}
 	plan, err := placement.NewPlanner(image, a.h.opts.Config.Placement).Reassign(t, p, a.replicas)
 	if err != nil {
-		return nil, placementRefusal(err)
+		return nil, placementError(err)
 	}
 	cmds := commandsOf(plan.NewShards)
 	to := plan.Shards[0]
@@ -116,76 +114,5 @@ func (a *reassign) plan(image *metafsm.Image) ([]metafsm.Command, topicResult) {
 	if to != p.Shard && (m == nil || m.To != to) {
 		cmds = append(cmds, &metafsm.BeginMove{Partition: p.ID, To: to, EpochBase: p.EpochBase}) // raised when it is sealed
 	}
-	return cmds, topicResult{}
-}
-
-// listPartitionReassignments serves ListPartitionReassignments 0 (KIP-455).
-//
-// Behavior: a partition is reassigned while it moves to another shard, or while
-// its shard is given other replicas. Replicas are all that have some of it or
-// shall have; adding and removing are those that come and go.
-func (h *Handler) listPartitionReassignments(_ *conn.Request, req kmsg.Request) (kmsg.Response, error) {
-	q := req.(*kmsg.ListPartitionReassignmentsRequest)
-	resp := q.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
-	image := h.opts.Metadata.Image()
-	list := func(t *metafsm.Topic, only []int32) {
-		out := kmsg.NewListPartitionReassignmentsResponseTopic()
-		out.Topic = t.Name
-		for i := range t.Partitions {
-			if _, asked := slices.BinarySearch(only, t.Partitions[i].Index); !asked && only != nil {
-				continue
-			}
-			if p, moving := reassignment(image, &t.Partitions[i]); moving {
-				out.Partitions = append(out.Partitions, p)
-			}
-		}
-		if len(out.Partitions) > 0 {
-			resp.Topics = append(resp.Topics, out)
-		}
-	}
-	if q.Topics == nil {
-		for _, t := range image.SortedTopics() {
-			list(t, nil)
-		}
-	}
-	asked := partitionsOf(q.Topics, func(t *kmsg.ListPartitionReassignmentsRequestTopic) (string, []int32) { return t.Topic, t.Partitions })
-	for _, name := range slices.Sorted(maps.Keys(asked)) {
-		if t := image.Topic(name); t != nil {
-			list(t, asked[name])
-		}
-	}
-	return resp, nil
-}
-
-// reassignment returns what is changing about a partition's replicas.
-func reassignment(image *metafsm.Image, p *metafsm.Partition) (out kmsg.ListPartitionReassignmentsResponseTopicPartition, moving bool) {
-	out = kmsg.NewListPartitionReassignmentsResponseTopicPartition()
-	out.Partition = p.Index
-	from := image.Shard(p.Shard)
-	for _, r := range from.Replicas {
-		out.Replicas = append(out.Replicas, r.NodeID)
-		switch r.Role {
-		case metafsm.NonVoter:
-			out.AddingReplicas = append(out.AddingReplicas, r.NodeID)
-		case metafsm.Leaving:
-			out.RemovingReplicas = append(out.RemovingReplicas, r.NodeID)
-		default:
-		}
-	}
-	if m := image.Move(p.ID); m != nil {
-		to := image.Shard(m.To)
-		for _, r := range to.Replicas {
-			if _, has := from.Replica(r.NodeID); !has {
-				out.Replicas = append(out.Replicas, r.NodeID)
-				out.AddingReplicas = append(out.AddingReplicas, r.NodeID)
-			}
-		}
-		for _, r := range from.Replicas {
-			if _, stays := to.Replica(r.NodeID); !stays && r.Role == metafsm.Voter {
-				out.RemovingReplicas = append(out.RemovingReplicas, r.NodeID)
-			}
-		}
-		return out, true
-	}
-	return out, len(out.AddingReplicas)+len(out.RemovingReplicas) > 0
+	return cmds, itemResult{}
 }

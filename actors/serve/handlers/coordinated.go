@@ -10,7 +10,6 @@ import (
 	"chronik/actors/serve/conn"
 	"chronik/cluster/groupfsm"
 	"chronik/cluster/txnfsm"
-	"chronik/protocol"
 )
 
 // Requests that wait for an actor are answered in time even if it hangs. Those that wait on
@@ -23,51 +22,6 @@ const (
 	// syncLimit is how long members may wait for the assignment that one of them makes.
 	syncLimit = time.Minute
 )
-
-// Hold implements conn.Holder. Nothing of the call moves until Late lets go of it.
-func (c *produceCall) Hold() bool {
-	for {
-		n := c.left.Load()
-		if n == 0 {
-			return false
-		}
-		if c.left.CompareAndSwap(n, n+1) {
-			return true
-		}
-	}
-}
-
-// Late implements conn.Holder: partitions without an outcome have timed out.
-func (c *produceCall) Late(r *conn.Request) {
-	defer c.partDone()
-	resp, at := protocol.ProduceResponse{}, 0
-	for _, t := range c.resp.Topics {
-		parts := make([]protocol.ProducePartitionResponse, len(t.Partitions))
-		for i := range parts {
-			p := &c.parts[at]
-			at++
-			if p.handle == nil || p.known.Load() {
-				parts[i] = *p.resp
-				continue
-			}
-			parts[i] = protocol.ProducePartitionResponse{
-				Index: p.resp.Index, BaseOffset: -1, LogAppendTimeMs: -1, LogStartOffset: -1, ErrorCode: c.h.count(kerr.RequestTimedOut),
-			}
-		}
-		t.Partitions = parts
-		resp.Topics = append(resp.Topics, t)
-	}
-	c.h.answered(r, true)
-	if c.req.Acks == 0 {
-		r.Abort(fmt.Errorf("produce with acks=0: %w", kerr.RequestTimedOut))
-		return
-	}
-	dst, start := protocol.BeginFrame(r.Scratch())
-	dst = protocol.AppendResponseHeader(dst, protocol.Produce, r.Header.Version, r.Header.CorrelationID)
-	dst = protocol.AppendProduceResponse(dst, r.Header.Version, &resp)
-	protocol.EndFrame(dst, start)
-	r.Respond(dst)
-}
 
 // coordinated is a request that a coordinator on this node answers.
 type coordinated struct {
@@ -115,4 +69,32 @@ func (c *coordinated) Late(r *conn.Request) {
 		resp = txnfsm.ErrorResponse(c.req, code)
 	}
 	c.h.answerCoordinated(r, c.rest, resp)
+}
+
+// restricted is the outcome of authorizing a request to a coordinator.
+type restricted struct {
+	// undeclared is set for a request type that has no declared permission.
+	undeclared bool
+	// answer is the whole response if nothing is left for the coordinator.
+	answer kmsg.Response
+	// complete adds the denied items to a response and removes what the client may not see; nil
+	// if there is nothing to do. It may run concurrently for the response and for a timeout.
+	complete func(kmsg.Response)
+}
+
+// addTo returns the denied items as the whole response, or the function that adds them to the
+// coordinator's.
+func addTo[T kmsg.Response](refused T, whole bool, add func(T)) restricted {
+	if whole {
+		return restricted{answer: refused}
+	}
+	return restricted{complete: func(resp kmsg.Response) { add(resp.(T)) }}
+}
+
+// countCode notes the error of an answer that a coordinator made.
+func (h *Handler) countCode(code int16) bool {
+	if code != 0 {
+		h.count(kerr.TypedErrorForCode(code))
+	}
+	return false
 }

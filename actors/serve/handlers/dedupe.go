@@ -5,7 +5,7 @@ import "slices"
 // once returns what a request names without repetitions, in order. Kafka answers for a
 // thing once as well, however often it is named: a description can be a thousand times
 // as long as the name.
-func once[T any, K comparable](named []T, key func(*T) K) []T {
+func dedupe[T any, K comparable](named []T, key func(*T) K) []T {
 	if len(named) < 2 {
 		return named
 	}
@@ -24,9 +24,9 @@ func once[T any, K comparable](named []T, key func(*T) K) []T {
 // itself is the key of things that are nothing but a name.
 func itself[T comparable](t *T) T { return *t }
 
-// timesNamed counts how often a request names each thing, for changes that Kafka refuses
+// countByKey counts how often a request names each thing, for changes that Kafka refuses
 // to make twice.
-func timesNamed[T any, K comparable](named []T, key func(*T) K) map[K]int {
+func countByKey[T any, K comparable](named []T, key func(*T) K) map[K]int {
 	times := make(map[K]int, len(named))
 	for i := range named {
 		times[key(&named[i])]++

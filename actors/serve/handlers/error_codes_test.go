@@ -29,7 +29,7 @@ func TestErrorsAreFoundInEveryShapeOfResponse(t *testing.T) {
 			0: false, kerr.CoordinatorNotAvailable.Code: true, kerr.LeaderNotAvailable.Code: true, kerr.UnknownServerError.Code: true,
 			kerr.UnknownTopicOrPartition.Code: false, kerr.RebalanceInProgress.Code: false, kerr.OffsetOutOfRange.Code: false,
 		} {
-			require.Equal(t, failed, anyErrorCode(put(code), ofCluster), "%T, %v", put(code), kerr.ErrorForCode(code))
+			require.Equal(t, failed, anyErrorCode(put(code), isClusterFault), "%T, %v", put(code), kerr.ErrorForCode(code))
 		}
 	}
 	require.False(t, anyErrorCode(&kmsg.SASLHandshakeResponse{}, func(int16) bool { return false }))
@@ -37,5 +37,5 @@ func TestErrorsAreFoundInEveryShapeOfResponse(t *testing.T) {
 
 func TestLookingForErrorsAllocatesNothing(t *testing.T) {
 	resp := &kmsg.OffsetCommitResponse{Topics: []kmsg.OffsetCommitResponseTopic{{Partitions: make([]kmsg.OffsetCommitResponseTopicPartition, 10)}}}
-	require.Zero(t, testing.AllocsPerRun(100, func() { anyErrorCode(resp, ofCluster) }))
+	require.Zero(t, testing.AllocsPerRun(100, func() { anyErrorCode(resp, isClusterFault) }))
 }

@@ -17,7 +17,7 @@ const groupsFrom = 8
 // restrictFetch removes from an OffsetFetch the groups and topics that the client may not
 // describe. Every topic of the response is checked as well: a request may name a group several
 // times, with and without a list of topics.
-func (h *Handler) restrictFetch(a *rights, q *kmsg.OffsetFetchRequest) restricted {
+func (h *Handler) restrictFetch(a *permissions, q *kmsg.OffsetFetchRequest) restricted {
 	if q.Version < groupsFrom {
 		return restrictOldFetch(a, q)
 	}
@@ -67,7 +67,7 @@ func deniedOffsets(q *kmsg.OffsetFetchRequestGroupTopic, e *kerr.Error) kmsg.Off
 }
 
 // restrictOldFetch is restrictFetch for requests that name one group.
-func restrictOldFetch(a *rights, q *kmsg.OffsetFetchRequest) restricted {
+func restrictOldFetch(a *permissions, q *kmsg.OffsetFetchRequest) restricted {
 	if !a.may(toDescribe, aGroup, q.Group) {
 		return restricted{answer: groupfsm.ErrorResponse(q, kerr.GroupAuthorizationFailed.Code)}
 	}
@@ -89,30 +89,4 @@ func restrictOldFetch(a *rights, q *kmsg.OffsetFetchRequest) restricted {
 			r.Topics = append(r.Topics, hidden...)
 		}
 	}}
-}
-
-// restrictTxnCommit removes from a TxnOffsetCommit the topics that the client may not read.
-func (h *Handler) restrictTxnCommit(a *rights, q *kmsg.TxnOffsetCommitRequest) restricted {
-	switch {
-	case a.unrestricted:
-		return restricted{}
-	case !a.may(toWrite, aTransaction, q.TransactionalID):
-		return restricted{answer: groupfsm.ErrorResponse(q, kerr.TransactionalIDAuthorizationFailed.Code)}
-	case !a.may(toRead, aGroup, q.Group):
-		return restricted{answer: groupfsm.ErrorResponse(q, kerr.GroupAuthorizationFailed.Code)}
-	}
-	topics := h.newTopicChecker(a, toRead, q.Version >= txnCommitByIDFrom)
-	denied := q.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
-	q.Topics, _ = splitIf(q.Topics, func(t *kmsg.TxnOffsetCommitRequestTopic) bool {
-		e := topics.check(t.Topic, t.TopicID)
-		if e != nil {
-			one := &kmsg.TxnOffsetCommitRequest{Version: q.Version, Topics: []kmsg.TxnOffsetCommitRequestTopic{*t}}
-			denied.Topics = append(denied.Topics, groupfsm.ErrorResponse(one, e.Code).(*kmsg.TxnOffsetCommitResponse).Topics...)
-		}
-		return e == nil
-	})
-	if len(denied.Topics) == 0 {
-		return restricted{}
-	}
-	return addTo(denied, len(q.Topics) == 0, func(r *kmsg.TxnOffsetCommitResponse) { r.Topics = append(r.Topics, denied.Topics...) })
 }

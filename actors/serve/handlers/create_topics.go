@@ -19,21 +19,21 @@ func (h *Handler) createTopics(r *conn.Request, req kmsg.Request) (kmsg.Response
 	ctx, cancel := within(r, q.TimeoutMillis)
 	defer cancel()
 	name := func(t *kmsg.CreateTopicsRequestTopic) string { return t.Topic }
-	named := timesNamed(q.Topics, name)
-	q.Topics = once(q.Topics, name)
-	a := h.rightsOf(r)
+	named := countByKey(q.Topics, name)
+	q.Topics = dedupe(q.Topics, name)
+	a := h.permissionsOf(r)
 	anywhere := a.sees(toCreate, theCluster, authz.ClusterName)
 	for i := range q.Topics {
 		t := &q.Topics[i]
 		out := kmsg.NewCreateTopicsResponseTopic()
 		out.Topic = t.Topic
-		res := refusal(kerr.InvalidRequest, "Duplicate topic name.")
+		res := rejection(kerr.InvalidRequest, "Duplicate topic name.")
 		switch {
 		case named[t.Topic] > 1:
 		case !anywhere && !a.may(toCreate, aTopic, t.Topic):
-			res = refusal(kerr.TopicAuthorizationFailed, "Authorization failed.")
+			res = rejection(kerr.TopicAuthorizationFailed, "Authorization failed.")
 		default:
-			res = h.createRequested(func(s *topicSpec) topicResult { return h.createTopic(ctx, s, q.ValidateOnly) }, t)
+			res = h.createRequested(func(s *topicSpec) itemResult { return h.createTopic(ctx, s, q.ValidateOnly) }, t)
 		}
 		if out.ErrorCode = h.count(res.err); res.err != nil {
 			out.ErrorMessage = new(res.message)
@@ -50,13 +50,13 @@ func (h *Handler) createTopics(r *conn.Request, req kmsg.Request) (kmsg.Response
 	return resp, nil
 }
 
-func (h *Handler) createRequested(create func(*topicSpec) topicResult, t *kmsg.CreateTopicsRequestTopic) topicResult {
+func (h *Handler) createRequested(create func(*topicSpec) itemResult, t *kmsg.CreateTopicsRequestTopic) itemResult {
 	spec := topicSpec{name: t.Topic, partitions: t.NumPartitions, factor: t.ReplicationFactor, configs: map[string]*string{}}
 	if isInternal(t.Topic) && h.opts.Metadata.Image().Topic(t.Topic) == nil {
-		return refusal(kerr.InvalidTopicException, "The topic '%s' is created by the cluster itself.", t.Topic)
+		return rejection(kerr.InvalidTopicException, "The topic '%s' is created by the cluster itself.", t.Topic)
 	}
 	if len(t.ReplicaAssignment) > 0 {
-		var res topicResult
+		var res itemResult
 		if spec.assignment, res = manualAssignment(t.ReplicaAssignment); res.err != nil {
 			return res
 		}
@@ -64,27 +64,27 @@ func (h *Handler) createRequested(create func(*topicSpec) topicResult, t *kmsg.C
 	for i := range t.Configs {
 		c := &t.Configs[i]
 		if c.Value == nil {
-			return refusal(kerr.InvalidConfig, "Null value not supported for topic configs: %s", c.Name)
+			return rejection(kerr.InvalidConfig, "Null value not supported for topic configs: %s", c.Name)
 		}
 		spec.configs[c.Name] = c.Value
 	}
 	return create(&spec)
 }
 
-func manualAssignment(in []kmsg.CreateTopicsRequestTopicReplicaAssignment) ([][]int32, topicResult) {
+func manualAssignment(in []kmsg.CreateTopicsRequestTopicReplicaAssignment) ([][]int32, itemResult) {
 	out := make([][]int32, len(in))
 	for _, a := range in {
 		if a.Partition < 0 || int(a.Partition) >= len(in) || out[a.Partition] != nil || len(a.Replicas) == 0 {
-			return nil, refusal(kerr.InvalidReplicaAssignment, "Partitions must be a consecutive 0-based integer sequence, each once and with replicas.")
+			return nil, rejection(kerr.InvalidReplicaAssignment, "Partitions must be a consecutive 0-based integer sequence, each once and with replicas.")
 		}
 		out[a.Partition] = a.Replicas
 	}
 	for _, a := range out {
 		if len(a) != len(out[0]) {
-			return nil, refusal(kerr.InvalidReplicaAssignment, "All partitions should have the same number of replicas.")
+			return nil, rejection(kerr.InvalidReplicaAssignment, "All partitions should have the same number of replicas.")
 		}
 	}
-	return out, topicResult{}
+	return out, itemResult{}
 }
 
 func createdConfigs(t *metafsm.Topic) []kmsg.CreateTopicsResponseTopicConfig {
@@ -95,41 +95,4 @@ func createdConfigs(t *metafsm.Topic) []kmsg.CreateTopicsResponseTopicConfig {
 		out = append(out, c)
 	}
 	return out
-}
-
-// createPartitions serves CreatePartitions 0-3.
-func (h *Handler) createPartitions(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
-	q := req.(*kmsg.CreatePartitionsRequest)
-	resp := q.ResponseKind().(*kmsg.CreatePartitionsResponse)
-	ctx, cancel := within(r, q.TimeoutMillis)
-	defer cancel()
-	name := func(t *kmsg.CreatePartitionsRequestTopic) string { return t.Topic }
-	named := timesNamed(q.Topics, name)
-	q.Topics = once(q.Topics, name)
-	a := h.rightsOf(r)
-	for i := range q.Topics {
-		t := &q.Topics[i]
-		var manual [][]int32
-		if t.Assignment != nil {
-			manual = [][]int32{} // none is not the same as nothing said
-		}
-		for j := range t.Assignment {
-			manual = append(manual, t.Assignment[j].Replicas)
-		}
-		out := kmsg.NewCreatePartitionsResponseTopic()
-		out.Topic = t.Topic
-		res := refusal(kerr.InvalidRequest, "Duplicate topic name.")
-		switch {
-		case named[t.Topic] > 1:
-		case !a.may(toAlter, aTopic, t.Topic):
-			res = refusal(kerr.TopicAuthorizationFailed, topicRefusal)
-		default:
-			res = h.growTopic(ctx, t.Topic, t.Count, manual, q.ValidateOnly)
-		}
-		if out.ErrorCode = h.count(res.err); res.err != nil {
-			out.ErrorMessage = new(res.message)
-		}
-		resp.Topics = append(resp.Topics, out)
-	}
-	return resp, nil
 }

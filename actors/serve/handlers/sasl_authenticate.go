@@ -10,12 +10,6 @@ import (
 // Logins are served before requests come here (package login). What does come is out of order:
 // the listener asks for none, or the client is in already.
 
-func (h *Handler) saslHandshake(_ *conn.Request, req kmsg.Request) (kmsg.Response, error) {
-	resp := req.ResponseKind().(*kmsg.SASLHandshakeResponse)
-	resp.ErrorCode = h.count(kerr.IllegalSaslState)
-	return resp, nil
-}
-
 func (h *Handler) saslAuthenticate(_ *conn.Request, req kmsg.Request) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.SASLAuthenticateResponse)
 	resp.ErrorCode, resp.ErrorMessage = h.count(kerr.IllegalSaslState), new("SaslAuthenticate request received after successful authentication")

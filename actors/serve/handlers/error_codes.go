@@ -28,7 +28,7 @@ var isClusterError = func() map[int16]bool {
 	return m
 }()
 
-func ofCluster(code int16) bool { return code != 0 && isClusterError[code] }
+func isClusterFault(code int16) bool { return code != 0 && isClusterError[code] }
 
 // answered counts a request if the cluster failed it.
 func (h *Handler) answered(r *conn.Request, failed bool) {

@@ -1,0 +1,152 @@
+package handlers
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/actors/serve/conn"
+	"chronik/cluster/metafsm"
+	"chronik/cluster/topicconfig"
+)
+
+// configResource is the configuration that a request wants to change, once.
+type configResource struct {
+	kind kmsg.ConfigResourceType
+	name string
+}
+
+// configures returns why the client may not do something with a configuration, no error if it may.
+func (a *permissions) configures(op kmsg.ACLOperation, of configResource) itemResult {
+	switch of.kind {
+	case kmsg.ConfigResourceTypeTopic:
+		if !a.may(op, aTopic, of.name) {
+			return rejection(kerr.TopicAuthorizationFailed, topicDenied)
+		}
+	case kmsg.ConfigResourceTypeGroupConfig:
+		if !a.may(op, aGroup, of.name) {
+			return rejection(kerr.GroupAuthorizationFailed, "Group authorization failed.")
+		}
+	default:
+		if !a.mayToCluster(op) {
+			return rejection(kerr.ClusterAuthorizationFailed, clusterDenied)
+		}
+	}
+	return itemResult{}
+}
+
+// alteration is what a request wants of a resource.
+type alteration struct {
+	configResource
+
+	ops     []topicconfig.Op
+	replace bool // all that is not set returns to its default
+}
+
+// malformed says what is wrong with an alteration whatever the keys mean.
+func (a *alteration) malformed() string {
+	if a.kind == kmsg.ConfigResourceTypeTopic && a.name == "" {
+		return "There are no default configurations of topics: name one."
+	}
+	named := make(map[string]bool, len(a.ops))
+	for _, op := range a.ops {
+		switch {
+		case named[op.Key]:
+			return "The key " + op.Key + " appears more than once in the request."
+		case op.Value == nil && op.Kind != topicconfig.OpDelete:
+			return "The key " + op.Key + " has no value."
+		}
+		named[op.Key] = true
+	}
+	return ""
+}
+
+// alterEach changes one resource after the other, each for itself, and returns
+// what became of them. This node may be behind: clients send changes to any node, and
+// what is appended to a list is resolved here.
+func (h *Handler) alterEach(r *conn.Request, resources []alteration, validateOnly bool) []itemResult {
+	ctx, cancel := within(r, 0)
+	defer cancel()
+	named := make(map[configResource]int, len(resources))
+	for i := range resources {
+		named[resources[i].configResource]++
+	}
+	out := make([]itemResult, len(resources))
+	unconfirmed := h.opts.Metadata.Confirm(ctx)
+	may := h.permissionsOf(r)
+	for i := range resources {
+		denied := may.configures(toAlterConfigs, resources[i].configResource)
+		switch a := &resources[i]; {
+		case named[a.configResource] > 1:
+			out[i] = rejection(kerr.InvalidRequest, "Each resource must appear at most once.")
+		case denied.err != nil:
+			out[i] = denied
+		case a.kind != kmsg.ConfigResourceTypeTopic && a.kind != kmsg.ConfigResourceTypeBroker:
+			out[i] = rejection(kerr.InvalidRequest, "Only configurations of topics and brokers can be changed.")
+		case a.malformed() != "":
+			out[i] = rejection(kerr.InvalidRequest, "%s", a.malformed())
+		case unconfirmed != nil:
+			out[i] = itemResult{err: codeOf(unconfirmed), message: unconfirmed.Error()}
+		case a.kind == kmsg.ConfigResourceTypeBroker:
+			out[i] = h.alterBrokerConfig(ctx, validateOnly, a)
+		default:
+			out[i] = h.alterTopicConfig(ctx, validateOnly, a)
+		}
+	}
+	return out
+}
+
+// planTopicConfig turns an alteration into a command on an image.
+func planTopicConfig(image *metafsm.Image, a *alteration) (*metafsm.SetTopicConfig, itemResult) {
+	if a.replace {
+		return planReplacement(image, a)
+	}
+	cmd, res := metafsm.PlanTopicConfig(image, a.name, a.ops)
+	return cmd, fromResult(&res)
+}
+
+// planReplacement names the topic's id, so that the change cannot hit a
+// successor of the same name.
+func planReplacement(image *metafsm.Image, a *alteration) (*metafsm.SetTopicConfig, itemResult) {
+	t := image.Topic(a.name)
+	if t == nil {
+		return nil, rejection(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", a.name)
+	}
+	values := make(map[string]*string, len(a.ops))
+	for _, op := range a.ops {
+		values[op.Key] = op.Value
+	}
+	if _, err := topicconfig.Parse(values); err != nil {
+		return nil, rejection(kerr.InvalidConfig, "%s", err.Error())
+	}
+	return &metafsm.SetTopicConfig{Topic: t.Name, ID: t.ID, Set: overrides(values), Replace: true}, itemResult{}
+}
+
+// alterTopicConfig proposes the planned change. Appending to and subtracting
+// from lists depends on the image that it was planned on; changes of one topic
+// at the same time are rare, and the last one wins, as with sets.
+func (h *Handler) alterTopicConfig(ctx context.Context, validateOnly bool, a *alteration) itemResult {
+	if reason := metafsm.CheckTopicName(a.name); reason != "" {
+		return rejection(kerr.InvalidTopicException, "%s", reason)
+	}
+	image := h.opts.Metadata.Image()
+	cmd, res := planTopicConfig(image, a)
+	if res.err != nil {
+		return res
+	}
+	decision := metafsm.Decide(image, cmd)
+	t := image.Topic(cmd.Topic)
+	changes := decision.Code == 0 && decision.Topic != t
+	if changes && t.Internal {
+		return rejection(kerr.InvalidRequest, "The configuration of internal topics is fixed.")
+	}
+	if !changes || validateOnly {
+		return fromResult(&decision)
+	}
+	out, err := h.opts.Metadata.Propose(ctx, cmd)
+	if err != nil {
+		return itemResult{err: codeOf(err), message: err.Error()}
+	}
+	return fromResult(&out)
+}

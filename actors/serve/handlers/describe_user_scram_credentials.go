@@ -1,0 +1,82 @@
+package handlers
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/actors/serve/conn"
+	"chronik/cluster/metafsm"
+	"chronik/protocol/scram"
+)
+
+// describeUserScramCredentials serves DescribeUserScramCredentials 0 (KIP-554). It returns only
+// mechanisms and iteration counts, unless a backup requests the sealed keys with [scram.KeysTag].
+func (h *Handler) describeUserScramCredentials(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+	q := req.(*kmsg.DescribeUserSCRAMCredentialsRequest)
+	resp := q.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
+	ctx, cancel := within(r, 0)
+	defer cancel()
+	if err := h.opts.Metadata.Confirm(ctx); err != nil {
+		resp.ErrorCode, resp.ErrorMessage = h.count(codeOf(err)), new(err.Error())
+		return resp, nil
+	}
+	withKeys := keysTag(&q.UnknownTags) != nil
+	if withKeys {
+		resp.UnknownTags.Set(scram.KeysTag, []byte{1})
+	}
+	image := h.opts.Metadata.Image()
+	all, secrets := image.Credentials(), h.backupSecrets(image)
+	if withKeys {
+		all = inOrderOfChange(all)
+	}
+	result := func(user string) *kmsg.DescribeUserSCRAMCredentialsResponseResult {
+		if n := len(resp.Results); n == 0 || resp.Results[n-1].User != user {
+			out := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
+			out.User = user
+			resp.Results = append(resp.Results, out)
+		}
+		return &resp.Results[len(resp.Results)-1]
+	}
+	add := func(c *metafsm.Credential) {
+		info := kmsg.NewDescribeUserSCRAMCredentialsResponseResultCredentialInfo()
+		info.Mechanism, info.Iterations = int8(c.Mechanism), c.Iterations //nolint:gosec // 1 or 2
+		if withKeys {
+			keys := c.Keys()
+			if sealed, err := keys.Seal(c.User, string(secrets[0])); err == nil {
+				info.UnknownTags.Set(scram.KeysTag, sealed)
+			}
+		}
+		out := result(c.User)
+		out.CredentialInfos = append(out.CredentialInfos, info)
+	}
+	if len(q.Users) == 0 {
+		for _, c := range all {
+			add(c)
+		}
+		return resp, nil
+	}
+	asked := make(map[string]int, len(q.Users))
+	for _, u := range q.Users {
+		asked[u.Name]++
+	}
+	for _, u := range q.Users {
+		times := asked[u.Name]
+		if delete(asked, u.Name); times == 0 {
+			continue // answered already
+		}
+		out := result(u.Name)
+		if times > 1 {
+			out.ErrorCode, out.ErrorMessage = h.count(kerr.DuplicateResource), new("Cannot describe SCRAM credentials for the same user twice in a single request: "+u.Name)
+			continue
+		}
+		for _, c := range all {
+			if c.User == u.Name {
+				add(c)
+			}
+		}
+		if out := result(u.Name); len(out.CredentialInfos) == 0 {
+			out.ErrorCode, out.ErrorMessage = h.count(kerr.ResourceNotFound), new("Attempt to describe a user credential that does not exist: "+u.Name)
+		}
+	}
+	return resp, nil
+}

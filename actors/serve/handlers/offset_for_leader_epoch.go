@@ -1,0 +1,88 @@
+package handlers
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/actors/serve/conn"
+	"chronik/cluster/authz"
+	"chronik/cluster/metafsm"
+	"chronik/wal/partlog"
+)
+
+// offsetForLeaderEpoch serves OffsetForLeaderEpoch 2-4 (KIP-101, KIP-320).
+//
+// Behavior: where the newest epoch ends is confirmed like the latest offset. A leader that
+// was replaced and does not know it would have consumers take for truncated what they have
+// read from its successor.
+func (h *Handler) offsetForLeaderEpoch(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+	q := req.(*kmsg.OffsetForLeaderEpochRequest)
+	resp := q.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
+	image := h.opts.Metadata.Image()
+	var hidden []kmsg.OffsetForLeaderEpochRequestTopic
+	if a := h.permissionsOf(r); !a.sees(toActForCluster, theCluster, authz.ClusterName) {
+		q.Topics, hidden = split(&a, toDescribe, aTopic, q.Topics, func(t *kmsg.OffsetForLeaderEpochRequestTopic) string { return t.Topic })
+	}
+	unconfirmed := h.unconfirmed(r, h.shardsOfNewest(q, image), 0)
+	for i := range q.Topics {
+		qt := &q.Topics[i]
+		out := kmsg.NewOffsetForLeaderEpochResponseTopic()
+		out.Topic = qt.Topic
+		t := image.Topic(qt.Topic)
+		for j := range qt.Partitions {
+			qp := &qt.Partitions[j]
+			p := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
+			p.Partition, p.LeaderEpoch, p.EndOffset = qp.Partition, -1, -1
+			hd, role, l, kerror := h.find(t, qp.Partition)
+			if kerror == nil {
+				kerror = checkEpoch(hd, role, qp.CurrentLeaderEpoch)
+			}
+			if kerror == nil && unconfirmed[hd.Shard] && isNewest(l.View(), qp.LeaderEpoch) {
+				kerror = kerr.NotLeaderForPartition
+			}
+			if kerror != nil {
+				p.ErrorCode = h.count(kerror)
+			} else if qp.LeaderEpoch <= hd.LeaderEpoch(role) {
+				p.LeaderEpoch, p.EndOffset = l.View().EndOffsetForEpoch(qp.LeaderEpoch)
+			}
+			out.Partitions = append(out.Partitions, p)
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	for i := range hidden {
+		out := kmsg.NewOffsetForLeaderEpochResponseTopic()
+		out.Topic = hidden[i].Topic
+		for j := range hidden[i].Partitions {
+			p := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
+			p.Partition, p.LeaderEpoch, p.EndOffset = hidden[i].Partitions[j].Partition, -1, -1
+			p.ErrorCode = h.count(kerr.TopicAuthorizationFailed)
+			out.Partitions = append(out.Partitions, p)
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	return resp, nil
+}
+
+// shardsOfNewest returns the shards that are asked for the end of a newest epoch.
+func (h *Handler) shardsOfNewest(q *kmsg.OffsetForLeaderEpochRequest, image *metafsm.Image) (shards []uint64) {
+	for i := range q.Topics {
+		t := image.Topic(q.Topics[i].Topic)
+		for j := range q.Topics[i].Partitions {
+			p := &q.Topics[i].Partitions[j]
+			hd, _, l, kerror := h.find(t, p.Partition)
+			if kerror == nil && isNewest(l.View(), p.LeaderEpoch) && !slices.Contains(shards, hd.Shard) {
+				shards = append(shards, hd.Shard)
+			}
+		}
+	}
+	return shards
+}
+
+// isNewest tells if no record is known of an epoch behind the given one, so that
+// records that a leader lacks could change where that ends.
+func isNewest(v *partlog.View, epoch int32) bool {
+	rows := v.Epochs()
+	return epoch >= 0 && (len(rows) == 0 || epoch >= rows[len(rows)-1].Epoch)
+}

@@ -1,0 +1,55 @@
+package handlers
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"chronik/actors/serve/conn"
+	"chronik/protocol"
+)
+
+// Hold implements conn.Holder. Nothing of the call moves until Late lets go of it.
+func (c *produceCall) Hold() bool {
+	for {
+		n := c.left.Load()
+		if n == 0 {
+			return false
+		}
+		if c.left.CompareAndSwap(n, n+1) {
+			return true
+		}
+	}
+}
+
+// Late implements conn.Holder: partitions without an outcome have timed out.
+func (c *produceCall) Late(r *conn.Request) {
+	defer c.partDone()
+	resp, at := protocol.ProduceResponse{}, 0
+	for _, t := range c.resp.Topics {
+		parts := make([]protocol.ProducePartitionResponse, len(t.Partitions))
+		for i := range parts {
+			p := &c.parts[at]
+			at++
+			if p.handle == nil || p.known.Load() {
+				parts[i] = *p.resp
+				continue
+			}
+			parts[i] = protocol.ProducePartitionResponse{
+				Index: p.resp.Index, BaseOffset: -1, LogAppendTimeMs: -1, LogStartOffset: -1, ErrorCode: c.h.count(kerr.RequestTimedOut),
+			}
+		}
+		t.Partitions = parts
+		resp.Topics = append(resp.Topics, t)
+	}
+	c.h.answered(r, true)
+	if c.req.Acks == 0 {
+		r.Abort(fmt.Errorf("produce with acks=0: %w", kerr.RequestTimedOut))
+		return
+	}
+	dst, start := protocol.BeginFrame(r.Scratch())
+	dst = protocol.AppendResponseHeader(dst, protocol.Produce, r.Header.Version, r.Header.CorrelationID)
+	dst = protocol.AppendProduceResponse(dst, r.Header.Version, &resp)
+	protocol.EndFrame(dst, start)
+	r.Respond(dst)
+}

@@ -1,0 +1,76 @@
+package handlers
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/actors/serve/conn"
+	"chronik/cluster/entry"
+	"chronik/cluster/metafsm"
+)
+
+// writeTxnMarkers serves WriteTxnMarkers 1-2, by which admins end transactions that hang. The
+// coordinators here write markers on their own way.
+func (h *Handler) writeTxnMarkers(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+	q := req.(*kmsg.WriteTxnMarkersRequest)
+	resp := q.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
+	ctx, cancel := within(r, 0)
+	defer cancel()
+	for i := range q.Markers {
+		m := &q.Markers[i]
+		out := kmsg.NewWriteTxnMarkersResponseMarker()
+		out.ProducerID = m.ProducerID
+		for j := range m.Topics {
+			ot := kmsg.NewWriteTxnMarkersResponseMarkerTopic()
+			ot.Topic = m.Topics[j].Topic
+			t := h.opts.Metadata.Image().Topic(ot.Topic)
+			for _, index := range m.Topics[j].Partitions {
+				p := kmsg.NewWriteTxnMarkersResponseMarkerTopicPartition()
+				p.Partition, p.ErrorCode = index, h.count(h.writeMarker(ctx, t, index, m))
+				ot.Partitions = append(ot.Partitions, p)
+			}
+			out.Topics = append(out.Topics, ot)
+		}
+		resp.Markers = append(resp.Markers, out)
+	}
+	return resp, nil
+}
+
+func (h *Handler) writeMarker(ctx context.Context, t *metafsm.Topic, index int32, m *kmsg.WriteTxnMarkersRequestMarker) *kerr.Error {
+	hd, _, _, kerror := h.find(t, index)
+	switch {
+	case !h.transactional():
+		return kerr.ClusterAuthorizationFailed
+	case kerror != nil:
+		return kerror
+	case m.ProducerID < 0 || m.ProducerEpoch < 0 || m.CoordinatorEpoch < 0:
+		return kerr.InvalidRequest
+	}
+	codes, err := h.opts.Transactions.Write(ctx, hd.Shard, []entry.Marker{{
+		Partition: hd.ID, ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Committed,
+	}})
+	if err != nil {
+		return kerr.NotLeaderForPartition
+	}
+	return codeOfResult(codes[0])
+}
+
+func refuseMarkers(q *kmsg.WriteTxnMarkersRequest, resp *kmsg.WriteTxnMarkersResponse, code int16) {
+	for i := range q.Markers {
+		out := kmsg.NewWriteTxnMarkersResponseMarker()
+		out.ProducerID = q.Markers[i].ProducerID
+		for j := range q.Markers[i].Topics {
+			t := kmsg.NewWriteTxnMarkersResponseMarkerTopic()
+			t.Topic = q.Markers[i].Topics[j].Topic
+			for _, index := range q.Markers[i].Topics[j].Partitions {
+				p := kmsg.NewWriteTxnMarkersResponseMarkerTopicPartition()
+				p.Partition, p.ErrorCode = index, code
+				t.Partitions = append(t.Partitions, p)
+			}
+			out.Topics = append(out.Topics, t)
+		}
+		resp.Markers = append(resp.Markers, out)
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"chronik/actors/node/core"
+	"chronik/actors/node/lifecycle"
 	"chronik/actors/peers/discovery"
 	"chronik/actors/peers/invite"
 	"chronik/actors/peers/link"
@@ -116,7 +117,7 @@ func (b *Broker) startNetwork(ctx context.Context) error {
 	links, err := link.Start(b.node.System, link.Options{
 		Self:     link.Identity{Name: b.node.Name, ClusterID: b.node.ClusterID, BootEpoch: b.node.BootEpoch},
 		Listener: n.raftLn, TLS: b.linkTLS(), PlainToo: b.cfg.ClusterTLS.Optional, Faults: b.chaos.links, Resolve: n.discovery.Resolve,
-		Unclustered: core.Unclustered,
+		Unclustered: lifecycle.Unclustered,
 		OnFrame: func(peer string, frame []byte) error {
 			if host := n.host.Load(); host != nil && b.node.Life.Knows(peer) {
 				return host.Receive(peer, frame)

@@ -47,7 +47,7 @@ func (b *Broker) handleRotation() {
 	}
 	r := &rotator{b: b, asked: make(chan struct{}, 1), notRotated: b.cfg.notRotated()}
 	r.Rotator = rotation.New(b.cfg.Rotation, r)
-	core.HandleEarly(b.node.Node, methodRotation, core.Plain(func(*struct{}) (rotation.Status, error) { return r.report(), nil }))
+	core.HandleEarly(&b.node.Network, methodRotation, core.Plain(func(*struct{}) (rotation.Status, error) { return r.report(), nil }))
 	b.net.rotator.Store(r)
 }
 

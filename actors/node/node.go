@@ -35,6 +35,7 @@ type Node struct {
 	Keeper   *integrity.Keeper
 	Examiner *status.Examiner
 
+	changes  changes.Runner
 	settings Settings
 }
 
@@ -44,9 +45,21 @@ func New(ports core.Ports, s Settings) *Node {
 	o := &n.settings.Actors
 	n.Node = core.New(ports, s.Self, o)
 	s.Life.Host = n.host
-	n.Life, n.Keeper, n.Examiner = lifecycle.New(n.Node, s.Life), integrity.New(n.Node, s.Integrity), status.New(n.Node, s.Facts)
-	n.Examiner.Predecessor = n.Life.Predecessor
-	changes.Handle(n.Node)
+	n.changes = changes.Runner{Identity: &n.Identity, Scheduler: &n.Scheduler, RunState: &n.RunState, Network: &n.Network, Cluster: n.Node}
+	n.changes.Handle()
+	n.Life = lifecycle.New(lifecycle.Deps{
+		Identity: &n.Identity, Scheduler: &n.Scheduler, RunState: &n.RunState, Network: &n.Network, Store: &n.Store, MetaClient: &n.MetaClient,
+		Actors: &n.Actors, Cluster: n.Node, Host: n.Node, Changes: &n.changes, Shards: &n.Shards, Random: ports.Random,
+	}, s.Life)
+	n.Keeper = integrity.New(integrity.Deps{
+		Identity: &n.Identity, Scheduler: &n.Scheduler, RunState: &n.RunState, Network: &n.Network, MetaClient: &n.MetaClient,
+		Actors: &n.Actors, Shards: &n.Shards, Leaders: &n.Leaders, Divided: &n.Divided, Metrics: n.Metrics, Restored: n.Restored,
+	}, s.Integrity)
+	n.Examiner = status.New(status.Deps{
+		Identity: &n.Identity, Scheduler: &n.Scheduler, RunState: &n.RunState, Network: &n.Network, Store: &n.Store, MetaClient: &n.MetaClient,
+		Actors: &n.Actors, Replication: n.Node, Shards: &n.Shards, Leaders: &n.Leaders, Table: &n.Table, Stalls: &n.Stalls,
+		Groups: &n.Groups, Metrics: n.Metrics, Predecessor: n.Life.Predecessor,
+	}, s.Facts)
 	o.Hooks = core.Hooks{
 		MayBegin: n.Life.MayBegin, EndsFor: n.Life.StartsAnewFor, Remove: n.Life.Remove,
 		OnDamage: n.Keeper.Damaged, OnImage: n.Life.ImageChanged, OnRole: n.Life.Poke,
@@ -90,12 +103,12 @@ func (n *Node) Serve() {
 
 // Change takes the next steps of what an operator asks for.
 func (n *Node) Change(ctx context.Context, c adminapi.Change) (*adminapi.Progress, error) {
-	return changes.Step(ctx, n.Node, c)
+	return n.changes.Step(ctx, c)
 }
 
 // CanStop reports whether every shard keeps its quorum if a node is stopped now.
 func (n *Node) CanStop(ctx context.Context, q adminapi.StopQuery) (*adminapi.StopCheck, error) {
-	return changes.CanStop(ctx, n.Node, q)
+	return n.changes.CanStop(ctx, q)
 }
 
 // ViewChanged takes from gossip who is there. It does not wait.
@@ -106,6 +119,8 @@ func (n *Node) ViewChanged(v *discovery.View) {
 
 // PeerChanged takes from a link that its peer is reached, or not any more. It does not wait.
 func (n *Node) PeerChanged(peer string, up bool) {
-	n.LinkChanged(peer, up)
+	n.SetLinked(peer, up)
+	n.TellCondition()
+	n.TellReached()
 	n.Life.PeerChanged(peer, up)
 }

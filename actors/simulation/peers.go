@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"chronik/actors/node/core"
+	"chronik/actors/node/lifecycle"
 	"chronik/actors/peers/discovery"
 	"chronik/actors/peers/link"
 	"chronik/cluster/gossip"
@@ -165,7 +165,7 @@ func (p peers) Call(ctx context.Context, peer, method string, req []byte) ([]byt
 	w.counts["call "+method]++
 	w.sleep(w.delay(w.weather.netDelay))
 	to := w.named(peer)
-	if to == nil || !core.Unclustered(method) && !p.n.clustered(to) || !w.connected(p.n, to) || ctx.Err() != nil {
+	if to == nil || !lifecycle.Unclustered(method) && !p.n.clustered(to) || !w.connected(p.n, to) || ctx.Err() != nil {
 		return nil, link.ErrUnreachable
 	}
 	if method == "replica.records" && !p.n.rotten.helped(to) {

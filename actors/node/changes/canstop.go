@@ -30,7 +30,7 @@ var errNoMetadataLeader = errors.New("cannot tell whether the node can be stoppe
 // The leader's in-sync flag does not prove that: it tolerates a lag of hundreds of entries and a
 // follower that failed a moment ago. So progress is sampled at least twice, and a follower counts
 // only if it has responded since the first sample and holds all that the leader held then.
-func CanStop(ctx context.Context, n *core.Node, q adminapi.StopQuery) (*adminapi.StopCheck, error) {
+func (n *Runner) CanStop(ctx context.Context, q adminapi.StopQuery) (*adminapi.StopCheck, error) {
 	if _, err := n.Served(); err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func CanStop(ctx context.Context, n *core.Node, q adminapi.StopQuery) (*adminapi
 		check := (&stopFacts{
 			image: image, params: n.Placement(), node: target.ID, allowSingle: q.AllowSingleReplica,
 			first: first.Shards, last: last.Shards,
-			usable: func(shard uint64, node int32) bool { return serves(n, image.Broker(node)) && !n.IsOffline(shard, node) },
+			usable: func(shard uint64, node int32) bool { return n.serves(image.Broker(node)) && !n.IsOffline(shard, node) },
 		}).judge()
 		if check.CanStop || n.Since(began) >= stopCheckWindow {
 			return check, nil
@@ -68,7 +68,7 @@ func CanStop(ctx context.Context, n *core.Node, q adminapi.StopQuery) (*adminapi
 }
 
 // serves reports whether a node has finished its start and has not begun to stop.
-func serves(n *core.Node, b *metafsm.Broker) bool {
+func (n *Runner) serves(b *metafsm.Broker) bool {
 	if b == nil || b.Fenced {
 		return false
 	}

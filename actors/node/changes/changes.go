@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"time"
 
+	"chronik/actors/control/metadata"
+
 	"chronik/actors/node/core"
 	"chronik/actors/shards/progress"
 	"chronik/cluster/metafsm"
@@ -24,9 +26,32 @@ const (
 	transferTimeout = 3 * time.Second
 )
 
-// Handle has a node answer what others ask of it for a change.
-func Handle(n *core.Node) {
-	core.Handle(n, methodLeave, core.Plain(func(*struct{}) (struct{}, error) {
+// Cluster reads and changes the state of the cluster.
+type Cluster interface {
+	Served() (*metafsm.Image, error)
+	PresentImage(ctx context.Context) (*metafsm.Image, error)
+	Client() *metadata.Client
+	Placement() placement.Params
+	LeaderOf(shard uint64) (*metafsm.Broker, error)
+	IsOffline(shard uint64, node int32) bool
+	Transfer(ctx context.Context, shard, replica uint64) error
+	Ask(ctx context.Context, shard uint64) (progress.Shard, error)
+	GatherProgress(ctx context.Context, image *metafsm.Image) (core.Known, []string)
+	Sizes(ctx context.Context, image *metafsm.Image) (map[uint64]int64, error)
+}
+
+// Runner carries out cluster changes from one node.
+type Runner struct {
+	*core.Identity
+	*core.Scheduler
+	*core.RunState
+	*core.Network
+	Cluster
+}
+
+// Handle registers the peer method that stops a node removed by force.
+func (n *Runner) Handle() {
+	core.Handle(n.Network, methodLeave, core.Plain(func(*struct{}) (struct{}, error) {
 		n.End(core.ErrRemoved)
 		return struct{}{}, nil
 	}))
@@ -35,7 +60,7 @@ func Handle(n *core.Node) {
 // Step takes the next steps of a change. It may run on any node and on several
 // at once: each step is a metadata command that is refused where it does not fit
 // any more, and what is next is found out anew each time.
-func Step(ctx context.Context, n *core.Node, c adminapi.Change) (*adminapi.Progress, error) {
+func (n *Runner) Step(ctx context.Context, c adminapi.Change) (*adminapi.Progress, error) {
 	if _, err := n.Served(); err != nil {
 		return nil, err
 	}
@@ -71,14 +96,14 @@ func Step(ctx context.Context, n *core.Node, c adminapi.Change) (*adminapi.Progr
 
 // Remove takes the next steps to remove a node that is away, by metadata that are present, and
 // returns them in words.
-func Remove(ctx context.Context, n *core.Node, image *metafsm.Image, name string) ([]string, error) {
+func (n *Runner) Remove(ctx context.Context, image *metafsm.Image, name string) ([]string, error) {
 	x := &changing{n: n, image: image, out: &adminapi.Progress{}}
 	err := x.remove(ctx, name, false)
 	return x.out.Steps, err
 }
 
 // Prefer evens out who should lead the shards.
-func Prefer(ctx context.Context, n *core.Node, image *metafsm.Image) error {
+func (n *Runner) Prefer(ctx context.Context, image *metafsm.Image) error {
 	x := &changing{n: n, image: image}
 	for _, p := range placement.EvenLeaders(image) {
 		if err := x.propose(ctx, &p.Command); err != nil {
@@ -90,7 +115,7 @@ func Prefer(ctx context.Context, n *core.Node, image *metafsm.Image) error {
 
 // changing is one request for a change under way.
 type changing struct {
-	n     *core.Node
+	n     *Runner
 	image *metafsm.Image
 	out   *adminapi.Progress
 }
@@ -340,9 +365,7 @@ func (x *changing) dismiss(ctx context.Context, n *metafsm.Broker) error {
 	if err != nil || !done {
 		return err
 	}
-	ctx, cancel := x.n.Work.Within(ctx, core.AnswerTimeout)
-	defer cancel()
-	if err := x.n.Call(ctx, n.Name, methodLeave, struct{}{}, nil); err == nil {
+	if err := x.n.CallWithin(ctx, core.AnswerTimeout, n.Name, methodLeave, struct{}{}, nil); err == nil {
 		x.step("node %d was told to stop", n.ID)
 	}
 	x.wait("node %d stops", n.ID)

@@ -4,7 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"time"
+
+	"chronik/actors/runtime"
 
 	"github.com/vmihailenco/msgpack/v5"
 )
@@ -25,14 +29,50 @@ const (
 // state.
 const AnswerTimeout = time.Second
 
+// CallTimeout bounds a call to another node.
+const CallTimeout = 5 * time.Second
+
+// Network calls other nodes, dispatches their calls and tracks which of them are connected.
+type Network struct {
+	Peers Peers
+
+	work    runtime.Work
+	ready   *atomic.Bool
+	methods map[string]method
+
+	mu   sync.Mutex // guards up and lost
+	up   map[string]bool
+	lost map[string]time.Time // when each disconnected peer was lost
+}
+
 // Call calls a method of another node. A nil resp throws the answer away.
-func (n *Node) Call(ctx context.Context, peer, method string, req, resp any) error {
+func (n *Network) Call(ctx context.Context, peer, method string, req, resp any) error {
 	return call(ctx, n.Peers.Call, peer, method, req, resp)
 }
 
 // CallBulk is Call for large answers.
-func (n *Node) CallBulk(ctx context.Context, peer, method string, req, resp any) error {
+func (n *Network) CallBulk(ctx context.Context, peer, method string, req, resp any) error {
 	return call(ctx, n.Peers.CallBulk, peer, method, req, resp)
+}
+
+// Answer answers another node's call. Links let only those of the same cluster through, but for
+// what is [Unclustered].
+func (n *Network) Answer(ctx context.Context, peer, name string, raw []byte) ([]byte, error) {
+	m, known := n.methods[name]
+	switch {
+	case !m.early && !n.ready.Load():
+		return nil, ErrNotReady
+	case !known:
+		return nil, fmt.Errorf("unknown method %q", name)
+	}
+	return m.answer(ctx, peer, raw)
+}
+
+// CallWithin is Call with a timeout.
+func (n *Network) CallWithin(ctx context.Context, d time.Duration, peer, method string, req, resp any) error {
+	ctx, cancel := n.work.Within(ctx, d)
+	defer cancel()
+	return n.Call(ctx, peer, method, req, resp)
 }
 
 func call(
@@ -57,7 +97,7 @@ type method struct {
 
 // Handle has the node answer a method while it is ready. Requests and answers only ever get new
 // fields. All methods are entered before the node has peers.
-func Handle[Q, R any](n *Node, name string, answer func(ctx context.Context, peer string, req *Q) (R, error)) {
+func Handle[Q, R any](n *Network, name string, answer func(ctx context.Context, peer string, req *Q) (R, error)) {
 	n.methods[name] = method{answer: func(ctx context.Context, peer string, raw []byte) ([]byte, error) {
 		var req Q
 		if err := msgpack.Unmarshal(raw, &req); err != nil {
@@ -73,7 +113,7 @@ func Handle[Q, R any](n *Node, name string, answer func(ctx context.Context, pee
 
 // HandleEarly is Handle for what is answered also while the node starts: the other one may wait
 // for it.
-func HandleEarly[Q, R any](n *Node, name string, answer func(ctx context.Context, peer string, req *Q) (R, error)) {
+func HandleEarly[Q, R any](n *Network, name string, answer func(ctx context.Context, peer string, req *Q) (R, error)) {
 	Handle(n, name, answer)
 	n.methods[name] = method{n.methods[name].answer, true}
 }
@@ -85,30 +125,3 @@ func Plain[Q, R any](answer func(req *Q) (R, error)) func(context.Context, strin
 
 // ErrNotReady is what a node answers that does not serve.
 var ErrNotReady = errors.New("it is starting or stopping")
-
-// Answer answers another node's call. Links let only those of the same cluster through, but for
-// what is [Unclustered].
-func (n *Node) Answer(ctx context.Context, peer, name string, raw []byte) ([]byte, error) {
-	m, known := n.methods[name]
-	switch {
-	case !m.early && !n.Ready.Load():
-		return nil, ErrNotReady
-	case !known:
-		return nil, fmt.Errorf("unknown method %q", name)
-	}
-	return m.answer(ctx, peer, raw)
-}
-
-func (n *Node) handleCalls() {
-	HandleEarly(n, methodPromise, n.promise)
-	HandleEarly(n, methodStands, n.stands)
-	HandleEarly(n, methodJoin, n.letIn)
-	HandleEarly(n, methodClock, Plain(n.ownClock))
-	Handle(n, methodProgress, Plain(func(*struct{}) (progressResponse, error) { return n.ownProgress(), nil }))
-	Handle(n, methodSizes, Plain(func(*struct{}) (*sizesResponse, error) { return &sizesResponse{Sizes: n.ownSizes()}, nil }))
-	Handle(n, methodTransfer, n.answerTransfer)
-	Handle(n, methodCoordinate, n.Txns.coordinate)
-	Handle(n, methodMark, n.Txns.marked)
-	Handle(n, methodPull, Plain(n.pull))
-	Handle(n, methodSeal, n.seal)
-}

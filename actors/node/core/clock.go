@@ -27,14 +27,14 @@ func (n *Node) newClock() *wallclock.Clock {
 		saved = nil
 	}
 	return wallclock.New(wallclock.Options{
-		Machine: n.Machine, Boot: n.Boot, TrustAfter: n.Options.TrustClockAfter, Others: n.otherClocks, Go: n.Jobs("clock"),
+		Machine: n.ports.Machine, Boot: n.ports.Boot, TrustAfter: n.Options.TrustClockAfter, Others: n.otherClocks, Go: n.Jobs("clock"),
 		Saved: saved, Save: func(s wallclock.State) error { return n.Dir.Save(clockFile, &s) }, Logger: n.Logger,
 	})
 }
 
 // ownClock tells what the machine's clock shows, right or wrong.
 func (n *Node) ownClock(*struct{}) (*clockResponse, error) {
-	return &clockResponse{NowMs: n.Machine.Now().UnixMilli()}, nil
+	return &clockResponse{NowMs: n.ports.Machine.Now().UnixMilli()}, nil
 }
 
 // otherClocks implements daytime.Options.Others.

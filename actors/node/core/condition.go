@@ -85,8 +85,3 @@ func (n *Node) leaderID(shard uint64) int32 {
 	}
 	return 0
 }
-
-// IsOffline tells if a node's replica of a shard cannot serve all of it.
-func (n *Node) IsOffline(shard uint64, node int32) bool {
-	return len(n.Leaders.OfflineOn(node, shard)) > 0
-}

@@ -16,7 +16,8 @@ import (
 // before it goes, if the node hears of both at once. Its coordinator has to outlast that.
 func TestCoordinatorOutlastsItsPartitionsOldID(t *testing.T) {
 	t.Parallel()
-	n := &Node{Ports: Ports{System: runtime.NewSim(1, runtime.SimOptions{}).System(), Raft: noRaft{}}}
+	n := New(Ports{System: runtime.NewSim(1, runtime.SimOptions{}).System()}, Self{}, nil)
+	n.Raft = noRaft{}
 	g := &n.Groups
 	require.NoError(t, g.start(n, groups.Options{}, 1))
 	host := func(id uint64) *partition.Handle {

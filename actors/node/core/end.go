@@ -1,10 +1,11 @@
 package core
 
 import (
-	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
+
+	"github.com/rs/zerolog"
 
 	"chronik/actors/node/datadir"
 	"chronik/actors/runtime"
@@ -15,79 +16,67 @@ import (
 // must not be started again.
 var ErrRemoved = errors.New("this node was removed from the cluster; only with an empty data directory can it join again")
 
-// ending is how a node comes to its end.
-type ending struct {
-	cease  context.CancelFunc // ends Node.Living
-	jobs   sync.WaitGroup
-	once   sync.Once
-	failed atomic.Bool
-	halted chan struct{}
-	halt   sync.Once
+// RunState records whether the node is starting, ready or exiting, and why.
+type RunState struct {
+	Logger zerolog.Logger
+	// Ready is set from the end of startup to the beginning of shutdown.
+	Ready atomic.Bool
+	// Ended is [Ports.Ended].
+	Ended func(error)
+
+	status     atomic.Pointer[string]
+	failed     atomic.Bool
+	halted     chan struct{}
+	once, halt sync.Once
+}
+
+// SetStatus notes what the start waits for.
+func (r *RunState) SetStatus(s string) { r.status.Store(&s) }
+
+// Status returns what the node waits for, in a sentence; empty if for nothing.
+func (r *RunState) Status() string {
+	if s := r.status.Load(); s != nil {
+		return *s
+	}
+	return ""
 }
 
 // Fatal ends the node's service: storage cannot be trusted any more. Nothing is
 // acknowledged after it. While the node stops, the metadata may still bring it shards and
 // partitions, for which there are no actors any more: that is no failure.
-func (n *Node) Fatal(err error) {
+func (r *RunState) Fatal(err error) {
 	if _, halts := errors.AsType[*replica.HaltError](err); halts {
-		defer n.end.halt.Do(func() { close(n.end.halted) })
+		defer r.halt.Do(func() { close(r.halted) })
 	}
 	if errors.Is(err, runtime.ErrShutdown) {
 		return
 	}
-	n.EndAfter(err, func() {
-		n.end.failed.Store(true)
+	r.EndAfter(err, func() {
+		r.failed.Store(true)
 		reason := "storage failure: this node acknowledges nothing more and stops"
 		if datadir.IsNewer(err) {
 			reason = "a newer program is needed for the cluster's data: this node does not run"
 		}
-		n.Logger.Error().Err(err).Msg(reason)
+		r.Logger.Error().Err(err).Msg(reason)
 	})
 }
 
 // Failed tells if its storage has failed.
-func (n *Node) Failed() bool { return n.end.failed.Load() }
+func (r *RunState) Failed() bool { return r.failed.Load() }
 
 // Halted is closed when a failure has halted Raft: who waits for that waits for ever.
-func (n *Node) Halted() <-chan struct{} { return n.end.halted }
+func (r *RunState) Halted() <-chan struct{} { return r.halted }
 
 // End ends the node for a reason that is not its storage.
-func (n *Node) End(err error) {
-	n.EndAfter(err, func() { n.Logger.Error().Err(err).Msg("this node cannot go on") })
+func (r *RunState) End(err error) {
+	r.EndAfter(err, func() { r.Logger.Error().Err(err).Msg("this node cannot go on") })
 }
 
 // EndAfter ends the node once something is done, unless it has ended already.
-func (n *Node) EndAfter(err error, last func()) {
-	n.end.once.Do(func() {
-		n.Ready.Store(false)
+func (r *RunState) EndAfter(err error, last func()) {
+	r.once.Do(func() {
+		r.Ready.Store(false)
 		last()
-		n.Ended(err)
+		r.Ended(err)
 	})
 }
-
-// Go runs a job that ends with [Node.Living].
-func (n *Node) Go(name string, job func()) {
-	n.end.jobs.Add(1)
-	n.Work.Go(name, func() {
-		defer n.end.jobs.Done()
-		job()
-	})
-}
-
-// awaited is work whose jobs are those of [Node.Go].
-type awaited struct {
-	runtime.Work
-	n *Node
-}
-
-// Go implements runtime.Work.
-func (w awaited) Go(name string, job func()) { w.n.Go(name, job) }
-
-// Cease begins a stop: the node is not ready any more, and its jobs end.
-func (n *Node) Cease() {
-	n.Ready.Store(false)
-	n.end.cease()
-}
-
-// AwaitJobs returns when they have.
-func (n *Node) AwaitJobs() { n.end.jobs.Wait() }

@@ -4,8 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
-	"strings"
+
+	"chronik/actors/control/leaders"
+	"chronik/actors/shards/mover"
 
 	"chronik/cluster/metafsm"
 )
@@ -18,8 +19,22 @@ type transferRequest struct {
 	Replica uint64 `msgpack:"replica"`
 }
 
+// Replication tracks the shards hosted here and the leader and replication progress of every shard.
+type Replication struct {
+	*Identity
+	*Scheduler
+	*Network
+	*Store
+	*MetaClient
+
+	Shards  Shards
+	Leaders leaders.Table
+	Moves   mover.Progress
+	Divided Divided
+}
+
 // LeaderOf returns the broker that leads a shard as far as this node knows.
-func (n *Node) LeaderOf(shardID uint64) (*metafsm.Broker, error) {
+func (n *Replication) LeaderOf(shardID uint64) (*metafsm.Broker, error) {
 	image := n.Image.Load()
 	s := image.Shard(shardID)
 	if s == nil {
@@ -45,7 +60,7 @@ func (n *Node) LeaderOf(shardID uint64) (*metafsm.Broker, error) {
 }
 
 // Transfer has a replica lead its shard, wherever that is led.
-func (n *Node) Transfer(ctx context.Context, shardID, replicaID uint64) error {
+func (n *Replication) Transfer(ctx context.Context, shardID, replicaID uint64) error {
 	leader, err := n.LeaderOf(shardID)
 	if err != nil {
 		return err
@@ -60,7 +75,7 @@ func (n *Node) Transfer(ctx context.Context, shardID, replicaID uint64) error {
 }
 
 // fitToLead refuses a replica that cannot serve all of its shard.
-func (n *Node) fitToLead(shardID, replicaID uint64) error {
+func (n *Replication) fitToLead(shardID, replicaID uint64) error {
 	s := n.Image.Load().Shard(shardID)
 	if s == nil {
 		return fmt.Errorf("there is no shard %d", shardID)
@@ -74,7 +89,7 @@ func (n *Node) fitToLead(shardID, replicaID uint64) error {
 }
 
 // answerTransfer hands a shard over that this node leads.
-func (n *Node) answerTransfer(ctx context.Context, _ string, req *transferRequest) (struct{}, error) {
+func (n *Replication) answerTransfer(ctx context.Context, _ string, req *transferRequest) (struct{}, error) {
 	if leader, err := n.LeaderOf(req.Shard); err != nil || leader.ID != n.ID() {
 		return struct{}{}, errors.Join(err, fmt.Errorf("it does not lead shard %d", req.Shard))
 	}
@@ -86,7 +101,7 @@ func (n *Node) answerTransfer(ctx context.Context, _ string, req *transferReques
 
 // ControllerID returns the broker id of the node that leads the metadata shard,
 // -1 if that is not known.
-func (n *Node) ControllerID() int32 {
+func (n *Replication) ControllerID() int32 {
 	leader, err := n.LeaderOf(MetaShard)
 	if err != nil {
 		return -1
@@ -97,7 +112,7 @@ func (n *Node) ControllerID() int32 {
 // Leaderless returns the local shards without a ready leader: those that elect one, and
 // those that have lost their majority, which is no reason to keep clients from the rest. One
 // whose replica here is being filled is served by others.
-func (n *Node) Leaderless() (electing, lost []uint64) {
+func (n *Replication) Leaderless() (electing, lost []uint64) {
 	image := n.Image.Load()
 	for _, id := range n.Shards.NotReady() {
 		if image != nil && image.Shard(id) != nil {
@@ -117,7 +132,7 @@ func (n *Node) Leaderless() (electing, lost []uint64) {
 // HasMajority tells if most of a shard's voters are on nodes that are not away, and still have
 // their replicas. Whose votes count the local replica knows better than the metadata, which
 // follow it.
-func (n *Node) HasMajority(image *metafsm.Image, s *metafsm.Shard) bool {
+func (n *Replication) HasMajority(image *metafsm.Image, s *metafsm.Shard) bool {
 	voters := n.Raft.Voters(s.ID)
 	if len(voters) == 0 {
 		voters = make(map[uint64]string)
@@ -136,22 +151,7 @@ func (n *Node) HasMajority(image *metafsm.Image, s *metafsm.Shard) bool {
 	return live > len(voters)/2
 }
 
-// WithoutThem says how to go on after the loss of a majority, as the end of a sentence.
-func (n *Node) WithoutThem() string {
-	return fmt.Sprintf("only if that can never be, stop node %d, run %s and start it again: what others had acknowledged and this node never got is lost",
-		n.ID(), recoverCommand(n.Dir.Path))
+// IsOffline tells if a node's replica of a shard cannot serve all of it.
+func (n *Replication) IsOffline(shard uint64, node int32) bool {
+	return len(n.Leaders.OfflineOn(node, shard)) > 0
 }
-
-// recoverCommand returns the command line as a shell takes it.
-func recoverCommand(dir string) string {
-	if abs, err := filepath.Abs(dir); err == nil {
-		dir = abs
-	}
-	if strings.ContainsFunc(dir, func(r rune) bool { return !strings.ContainsRune(plainRunes, r) }) {
-		dir = "'" + strings.ReplaceAll(dir, "'", `'\''`) + "'"
-	}
-	return "chronik doctor recover-shard --all --data-dir " + dir
-}
-
-// plainRunes need no quotes.
-const plainRunes = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+,:=@"

@@ -3,7 +3,6 @@ package core
 import (
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"chronik/actors/control/controller"
@@ -11,39 +10,30 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// links are those to other nodes.
-type links struct {
-	mu   sync.Mutex // guards the rest
-	up   map[string]bool
-	lost map[string]time.Time // since when peers are not up that were
-}
-
-// LinkChanged takes from a link that its peer is reached, or not any more.
-func (n *Node) LinkChanged(peer string, up bool) {
-	n.links.mu.Lock()
-	n.links.up[peer] = up
+// SetLinked records that a peer has connected or disconnected.
+func (n *Network) SetLinked(peer string, up bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.up[peer] = up
 	if up {
-		delete(n.links.lost, peer)
+		delete(n.lost, peer)
 	} else {
-		n.links.lost[peer] = n.Work.Now()
+		n.lost[peer] = n.work.Now()
 	}
-	n.links.mu.Unlock()
-	n.TellCondition()
-	n.TellReached()
 }
 
 // IsLinked tells if a peer is reached.
-func (n *Node) IsLinked(peer string) bool {
-	n.links.mu.Lock()
-	defer n.links.mu.Unlock()
-	return n.links.up[peer]
+func (n *Network) IsLinked(peer string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.up[peer]
 }
 
 // Linked returns the peers that are reached, in order.
-func (n *Node) Linked() []string {
-	n.links.mu.Lock()
-	defer n.links.mu.Unlock()
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(n.links.up)), func(peer string) bool { return !n.links.up[peer] })
+func (n *Network) Linked() []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(n.up)), func(peer string) bool { return !n.up[peer] })
 }
 
 // Unreached returns the nodes to which this one has no link, but for those that have yet to
@@ -60,12 +50,12 @@ func (n *Node) Unreached() (out []*metafsm.Broker) {
 // tellPeers sends a controller which processes are reached: links know that
 // somebody answers, gossip knows who it is. It ignores what it knows.
 func (n *Node) tellPeers(ref *runtime.Ref) {
-	n.links.mu.Lock()
-	defer n.links.mu.Unlock()
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	v := n.Peers.View()
-	for _, peer := range slices.Sorted(maps.Keys(n.links.up)) {
+	for _, peer := range slices.Sorted(maps.Keys(n.up)) {
 		e, _ := v.Find(peer)
-		ref.Send(controller.PeerChanged{Name: peer, BootEpoch: e.BootEpoch, Up: n.links.up[peer]})
+		ref.Send(controller.PeerChanged{Name: peer, BootEpoch: e.BootEpoch, Up: n.up[peer]})
 	}
 	ref.Send(controller.PeerChanged{Name: n.Name, BootEpoch: n.BootEpoch, Up: true})
 }
@@ -94,8 +84,8 @@ func (n *Node) Settling(shardID uint64, leader int32) bool {
 	if node == nil || leader == n.ID() {
 		return false
 	}
-	n.links.mu.Lock()
-	defer n.links.mu.Unlock()
-	lost, ok := n.links.lost[node.Name]
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	lost, ok := n.lost[node.Name]
 	return ok && n.Since(lost) < settlingWindow
 }

@@ -2,90 +2,32 @@ package core
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
-	"chronik/actors/control/controller"
-	"chronik/actors/control/formation"
 	"chronik/actors/control/metadata"
-	"chronik/actors/runtime"
-	"chronik/actors/shards/checkpointer"
-	"chronik/actors/shards/mover"
 	"chronik/cluster/metafsm"
-	"chronik/cluster/raft"
-	"chronik/cluster/replica"
 )
 
-// Start starts the replica of the metadata and the actors that it needs. The node has its place.
-func (n *Node) Start() error {
-	opts := n.Options
-	n.Moving = mover.NewShards(mover.Local{Image: n.Image.Load, Shard: n.Shards.Hosted, Await: n.Work.Await})
-	c := opts.Checkpointer
-	c.Shards, c.Shard, c.Compact, c.Fatal, c.Go = n.Shards.IDs, n.Shards.Get, n.Raft.Compact, n.Fatal, n.Jobs("checkpoint")
-	c.Full, c.Starved, c.Reserve, c.Metrics = n.DiskFull, n.starve, &n.Dir.Reserve, checkpointer.NewMetrics(n.Metrics)
-	// Changes of the disk's room went unheard until now.
-	roomMayHaveChanged := func(ref *runtime.Ref) { ref.Send(checkpointer.RoomChanged{}) }
-	if err := n.Spawn(&n.Checkpointer, "checkpointer", func() runtime.Actor { return checkpointer.New(c) }, roomMayHaveChanged); err != nil {
-		return err
-	}
-	m := opts.Metadata
-	m.NewProposer = n.newProposer(MetaShard)
-	var origin [8]byte
-	n.Random(origin[:])
-	m.Origin, m.Leader = binary.LittleEndian.Uint64(origin[:]), n.metaLeader
-	if err := n.Spawn(&n.Metadata, "metadata", metadata.Producer(m), nil); err != nil {
-		return err
-	}
-	n.client = metadata.NewClient(n.Metadata.ref.Load(), n.Work)
-	k := opts.Controller
-	k.Self, k.Placement, k.Propose, k.Resume = n.Name, opts.Placement, n.client.Go, n.briefController
-	if err := n.Spawn(&n.Controller, "controller", func() runtime.Actor { return controller.New(k) }, n.briefController); err != nil {
-		return err
-	}
-	return n.startMeta(n.Place.Load())
-}
+// MetaClient reads the local metadata image and proposes changes to it.
+type MetaClient struct {
+	// Image is nil until the local metadata replica has loaded.
+	Image atomic.Pointer[metafsm.Image]
 
-// startMeta starts the replica of the metadata: a founder's with the others, any other as one
-// that joined.
-func (n *Node) startMeta(place *formation.Membership) error {
-	o := n.Options.Meta
-	o.ShardID, o.ReplicaID = MetaShard, place.MetaReplica
-	o.FS, o.Dir, o.Log, o.Logger, o.MaxLevel = n.Dir.FS, n.Dir.Replicas(), n.Log, n.Logger, n.MaxLevel
-	o.Staged, o.OnImage, o.CheckpointDue, o.Fatal = n.Raft.Staged, n.imageChanged, n.checkpointDue, n.Fatal
-	o.OnResult = func(origin, id uint64, res metafsm.Result) {
-		n.Metadata.Send(&metadata.Applied{Origin: origin, ID: id, Result: res})
-	}
-	meta := replica.NewMeta(o)
-	if err := meta.Load(); err != nil {
-		if !n.Options.EndsFor(raft.Stored{ShardID: MetaShard, ReplicaID: place.MetaReplica}, err) {
-			n.Fatal(err)
-		}
-		return err
-	}
-	n.Shards.Add(MetaShard, meta)
-	founders, joins := make(map[uint64]string), len(place.Founders) == 0
-	for _, f := range place.Founders {
-		founders[f.ReplicaID] = f.Name
-	}
-	return n.Raft.StartShard(raft.ShardConfig{
-		ShardID: MetaShard, ReplicaID: place.MetaReplica, Members: founders,
-		Join: joins, NonVoting: joins, Campaign: !joins && place.Founders[0].ReplicaID == place.MetaReplica,
-	}, func() raft.StateMachine { return meta })
-}
-
-// metaLeader returns who leads the metadata as the replica here knows.
-func (n *Node) metaLeader() raft.LeaderInfo {
-	return n.Raft.Leader(MetaShard, n.MetaReplica())
+	client *metadata.Client
+	sched  *Scheduler
+	store  *Store
+	ready  *atomic.Bool
 }
 
 // Client returns what proposes metadata commands.
-func (n *Node) Client() *metadata.Client { return n.client }
+func (m *MetaClient) Client() *metadata.Client { return m.client }
 
 // Propose has the metadata changed and returns what became of it; a refusal is an error.
-func (n *Node) Propose(ctx context.Context, cmd metafsm.Command) (metafsm.Result, error) {
-	res, err := n.client.Propose(ctx, cmd)
+func (m *MetaClient) Propose(ctx context.Context, cmd metafsm.Command) (metafsm.Result, error) {
+	res, err := m.client.Propose(ctx, cmd)
 	if err == nil && res.Code != 0 && !res.Stale { // if it is stale, the caller looks at the new image
 		err = errors.New(res.Message)
 	}
@@ -102,15 +44,15 @@ const (
 
 // Confirm returns once the node has all of the metadata that were committed before. It waits
 // for a leader as long as ctx allows.
-func (n *Node) Confirm(ctx context.Context) error {
+func (m *MetaClient) Confirm(ctx context.Context) error {
 	for {
-		once, cancel := n.Work.Within(ctx, askTimeout)
-		err := n.Raft.ReadIndex(once, MetaShard)
+		once, cancel := m.sched.Work.Within(ctx, askTimeout)
+		err := m.store.Raft.ReadIndex(once, MetaShard)
 		cancel()
 		if err == nil {
 			return nil
 		}
-		if n.Pause(ctx, confirmPause) != nil {
+		if m.sched.Pause(ctx, confirmPause) != nil {
 			return fmt.Errorf("%w to confirm what this node knows: %w", metadata.ErrNotReady, err)
 		}
 	}
@@ -122,32 +64,35 @@ const confirmTimeout = 3 * time.Second
 // PresentImage returns the metadata with all that was changed at other nodes before
 // the call: a change that is judged by older ones may be refused for what is no more, or
 // called done. It fails if nobody leads the metadata for confirmTimeout.
-func (n *Node) PresentImage(ctx context.Context) (*metafsm.Image, error) {
-	ctx, cancel := n.Work.Within(ctx, confirmTimeout)
+func (m *MetaClient) PresentImage(ctx context.Context) (*metafsm.Image, error) {
+	ctx, cancel := m.sched.Work.Within(ctx, confirmTimeout)
 	defer cancel()
-	if err := n.Confirm(ctx); err != nil {
+	if err := m.Confirm(ctx); err != nil {
 		return nil, err
 	}
-	return n.Image.Load(), nil
+	return m.Image.Load(), nil
 }
 
 // ErrNotMember is answered by a node that is in no cluster yet.
 var ErrNotMember = errors.New("the node is starting: it knows no cluster yet")
 
 // Served returns the metadata of a node that is ready, or [ErrNotMember].
-func (n *Node) Served() (*metafsm.Image, error) {
-	if image := n.Image.Load(); n.Ready.Load() && hasCluster(image) {
+func (m *MetaClient) Served() (*metafsm.Image, error) {
+	if image := m.Image.Load(); m.ready.Load() && HasCluster(image) {
 		return image, nil
 	}
 	return nil, ErrNotMember
 }
 
 // PartitionName returns what people call a partition.
-func (n *Node) PartitionName(id uint64) string {
-	if image := n.Image.Load(); image != nil {
+func (m *MetaClient) PartitionName(id uint64) string {
+	if image := m.Image.Load(); image != nil {
 		if t, p, ok := image.Partition(id); ok {
 			return fmt.Sprintf("%s-%d", t.Name, p.Index)
 		}
 	}
 	return fmt.Sprintf("id %d", id)
 }
+
+// HasCluster reports whether image, which may be nil, belongs to an initialized cluster.
+func HasCluster(image *metafsm.Image) bool { return image != nil && image.ClusterID() != "" }

@@ -92,12 +92,7 @@ func (n *Node) briefController(ref *runtime.Ref) {
 
 // briefMembership sends a membership actor what it must know.
 func (n *Node) briefMembership(ref *runtime.Ref) {
-	if image := n.Image.Load(); image != nil {
-		ref.Send(events.ImageChanged{Image: image})
-	}
-	for _, id := range n.Leaders.Own() {
-		ref.Send(events.RoleChanged{ShardID: id, Leads: true, Serves: true})
-	}
+	n.briefMover(ref)
 	if n.metaLeader().IsLocal() {
 		ref.Send(events.RoleChanged{ShardID: MetaShard, Leads: true, Serves: true})
 	}

@@ -34,9 +34,6 @@ type Ports struct {
 
 	// System has its actors, with their timers. They go by [Node.Clock].
 	System *runtime.System
-	// Log and Raft are there once the node is in a cluster.
-	Log  Log
-	Raft Raft
 }
 
 // Peers are the other nodes: gossip, by which they find each other, and the links to them.

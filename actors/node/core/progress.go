@@ -27,7 +27,7 @@ type progressResponse struct {
 }
 
 // Progress returns how far the replicas of a shard follow, if it is led here.
-func (n *Node) Progress(shardID uint64) (progress.Shard, bool) {
+func (n *Replication) Progress(shardID uint64) (progress.Shard, bool) {
 	s := n.Image.Load().Shard(shardID)
 	if s == nil {
 		return progress.Shard{}, false
@@ -47,7 +47,7 @@ func (n *Node) Progress(shardID uint64) (progress.Shard, bool) {
 }
 
 // Ask is Progress for any shard: its leader is asked.
-func (n *Node) Ask(ctx context.Context, shardID uint64) (progress.Shard, error) {
+func (n *Replication) Ask(ctx context.Context, shardID uint64) (progress.Shard, error) {
 	if s, ok := n.Progress(shardID); ok {
 		return s, nil
 	}
@@ -68,14 +68,14 @@ func (n *Node) Ask(ctx context.Context, shardID uint64) (progress.Shard, error) 
 }
 
 // askProgress asks another node about the shards that it leads.
-func (n *Node) askProgress(ctx context.Context, peer string) (resp progressResponse, err error) {
+func (n *Replication) askProgress(ctx context.Context, peer string) (resp progressResponse, err error) {
 	err = n.Call(ctx, peer, methodProgress, struct{}{}, &resp)
 	return resp, err
 }
 
 // ownProgress returns how far the replicas of all shards follow that this node
 // leads, how far the moves to them are, and the snapshots that it sends.
-func (n *Node) ownProgress() (resp progressResponse) {
+func (n *Replication) ownProgress() (resp progressResponse) {
 	image := n.Image.Load()
 	resp.DiskFull = n.DiskFull()
 	for _, s := range image.Shards() {
@@ -154,7 +154,7 @@ func (k *Known) Without(image *metafsm.Image, node int32) (waiting, refused stri
 
 // GatherProgress asks all live nodes about the shards that they lead. The notes name who did
 // not tell.
-func (n *Node) GatherProgress(ctx context.Context, image *metafsm.Image) (known Known, notes []string) {
+func (n *Replication) GatherProgress(ctx context.Context, image *metafsm.Image) (known Known, notes []string) {
 	notes = []string{}
 	known = Known{make(map[uint64]progress.Shard), make(map[uint64]mover.Status), make(map[raft.Stored]raft.SnapshotProgress), nil}
 	known.add(n.ID(), n.ownProgress())

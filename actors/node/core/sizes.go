@@ -21,7 +21,7 @@ type sizesResponse struct {
 const damagedSize = -1
 
 // ownSizes returns the bytes of all partitions whose shards this node leads.
-func (n *Node) ownSizes() map[uint64]int64 {
+func (n *Replication) ownSizes() map[uint64]int64 {
 	sizes := make(map[uint64]int64)
 	for _, s := range n.Image.Load().Shards() {
 		on, ok := n.Shards.Hosted(s.ID)
@@ -46,7 +46,7 @@ func (n *Node) ownSizes() map[uint64]int64 {
 // Sizes returns the bytes of the image's partitions, but for damaged ones. The error says
 // which node did not tell, or which shard nobody told about: its leadership moves. What is
 // planned without it would be wrong, and nothing to do would seem left.
-func (n *Node) Sizes(ctx context.Context, image *metafsm.Image) (map[uint64]int64, error) {
+func (n *Replication) Sizes(ctx context.Context, image *metafsm.Image) (map[uint64]int64, error) {
 	all := n.ownSizes()
 	for _, broker := range image.Brokers() {
 		if broker.Fenced || broker.ID == n.ID() {

@@ -161,10 +161,8 @@ func (k *Keeper) askSums(ctx context.Context, n *metafsm.Broker, req sumsRequest
 	if n.ID == k.ID() {
 		return k.sums(&req)
 	}
-	ctx, cancel := k.Work.Within(ctx, core.CallTimeout)
-	defer cancel()
 	resp := new(sumsResponse)
-	return resp, k.Call(ctx, n.Name, methodSums, &req, resp)
+	return resp, k.CallWithin(ctx, core.CallTimeout, n.Name, methodSums, &req, resp)
 }
 
 // comparing is one request for a comparison.

@@ -97,10 +97,8 @@ func (k *Keeper) askDigests(ctx context.Context, shardID uint64, nodeID int32) (
 	if node == nil || node.Fenced {
 		return nil, fmt.Errorf("node %d is away", nodeID)
 	}
-	ctx, cancel := k.Work.Within(ctx, core.CallTimeout)
-	defer cancel()
 	resp := new(digestsResponse)
-	return resp, k.Call(ctx, node.Name, methodDigests, &digestsRequest{Shard: shardID}, resp)
+	return resp, k.CallWithin(ctx, core.CallTimeout, node.Name, methodDigests, &digestsRequest{Shard: shardID}, resp)
 }
 
 func (k *Keeper) ownDigests(req *digestsRequest) (*digestsResponse, error) {
@@ -119,9 +117,7 @@ func (k *Keeper) accuse(ctx context.Context, nodeID int32, req *divergedRequest)
 	if node == nil {
 		return fmt.Errorf("node %d is gone", nodeID)
 	}
-	ctx, cancel := k.Work.Within(ctx, core.CallTimeout)
-	defer cancel()
-	return k.Call(ctx, node.Name, methodDiverged, req, nil)
+	return k.CallWithin(ctx, core.CallTimeout, node.Name, methodDiverged, req, nil)
 }
 
 // accused takes a replica of this node offline if it does have another digest

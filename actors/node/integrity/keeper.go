@@ -29,21 +29,37 @@ type Options struct {
 	ScrubPace, FillPace func(ctx context.Context, bytes int) error
 }
 
+// Deps are the components that a [Keeper] uses.
+type Deps struct {
+	*core.Identity
+	*core.Scheduler
+	*core.RunState
+	*core.Network
+	*core.MetaClient
+	*core.Actors
+	Shards  *core.Shards
+	Leaders *leaders.Table
+	Divided *core.Divided
+	Metrics prometheus.Registerer
+	// Restored notifies the coordinators of repaired partitions.
+	Restored func(partitions []uint64)
+}
+
 // Keeper does it for one node.
 type Keeper struct {
-	*core.Node
+	Deps
 	opts   Options
 	repair core.Actor
 }
 
 // New returns a node's keeper, which answers those of others from now on.
-func New(n *core.Node, opts Options) *Keeper {
+func New(deps Deps, opts Options) *Keeper {
 	opts.RecordsBytes = cmp.Or(opts.RecordsBytes, recordsBytes)
-	k := &Keeper{Node: n, opts: opts}
-	core.Handle(n, methodRecords, core.Plain(k.records))
-	core.Handle(n, methodSums, core.Plain(k.sums))
-	core.Handle(n, methodDigests, core.Plain(k.ownDigests))
-	core.Handle(n, methodDiverged, core.Plain(func(req *divergedRequest) (struct{}, error) { return struct{}{}, k.accused(req) }))
+	k := &Keeper{Deps: deps, opts: opts}
+	core.Handle(k.Network, methodRecords, core.Plain(k.records))
+	core.Handle(k.Network, methodSums, core.Plain(k.sums))
+	core.Handle(k.Network, methodDigests, core.Plain(k.ownDigests))
+	core.Handle(k.Network, methodDiverged, core.Plain(func(req *divergedRequest) (struct{}, error) { return struct{}{}, k.accused(req) }))
 	return k
 }
 

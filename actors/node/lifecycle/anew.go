@@ -79,9 +79,7 @@ func (l *Life) askSpared(ctx context.Context) spareResponse {
 	out, problem := spareResponse{}, "none of them is here"
 	for _, e := range l.others() {
 		var resp spareResponse
-		ask, cancel := l.Work.Within(ctx, core.CallTimeout)
-		err := l.Call(ask, e.Name, methodSpare, &spareRequest{BootEpoch: l.BootEpoch}, &resp)
-		cancel()
+		err := l.CallWithin(ctx, core.CallTimeout, e.Name, methodSpare, &spareRequest{BootEpoch: l.BootEpoch}, &resp)
 		switch {
 		case err != nil:
 			problem = fmt.Sprintf("%s at %s: %v", e.Name, e.GossipAddr, err)

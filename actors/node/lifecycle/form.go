@@ -117,8 +117,8 @@ func (l *Life) Expect() int {
 
 // ViewChanged takes from gossip who is there.
 func (l *Life) ViewChanged(v *discovery.View) {
-	if l.Formation.Runs() {
-		l.Formation.Send(l.candidates(v))
+	if l.formation.Runs() {
+		l.formation.Send(l.candidates(v))
 	}
 }
 

@@ -65,7 +65,7 @@ func (l *Life) insist(ctx context.Context, cmd metafsm.Command) (metafsm.Result,
 			}
 			status := "waiting for a leader of the cluster's metadata: a majority of its nodes must run"
 			if absent := l.absentVoters(); absent != "" {
-				status += absent + "; " + l.WithoutThem()
+				status += absent + "; " + l.WithoutThem(l.Dir.Path)
 			}
 			l.SetStatus(cmp.Or(l.outvoted(), status))
 			l.Logger.Info().Msg(l.Status())

@@ -8,6 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"chronik/cluster/placement"
+	"chronik/cluster/replica"
+
 	"chronik/actors/node/core"
 	"chronik/actors/node/datadir"
 	"chronik/cluster/metafsm"
@@ -44,10 +47,48 @@ type Options struct {
 	Host func() error
 }
 
+// Host starts and stops the node's shard replicas.
+type Host interface {
+	Start() error
+	DataOptions(shard, id uint64, sink replica.Sink) replica.DataOptions
+	GiveAwayLeaders(ctx context.Context) error
+}
+
+// Cluster reports the state of the cluster's shards.
+type Cluster interface {
+	Placement() placement.Params
+	LeaderOf(shard uint64) (*metafsm.Broker, error)
+	HasMajority(image *metafsm.Image, s *metafsm.Shard) bool
+	GatherProgress(ctx context.Context, image *metafsm.Image) (core.Known, []string)
+}
+
+// Changes takes the steps that replace a previous incarnation.
+type Changes interface {
+	Remove(ctx context.Context, image *metafsm.Image, name string) ([]string, error)
+	Prefer(ctx context.Context, image *metafsm.Image) error
+}
+
+// Deps are the components that a [Life] uses.
+type Deps struct {
+	*core.Identity
+	*core.Scheduler
+	*core.RunState
+	*core.Network
+	*core.Store
+	*core.MetaClient
+	*core.Actors
+	Cluster
+	Host    Host
+	Changes Changes
+	Shards  *core.Shards
+	Random  func([]byte)
+}
+
 // Life is one of a node, from a start to its end.
 type Life struct {
-	*core.Node
-	opts Options
+	Deps
+	opts      Options
+	formation core.Actor
 
 	former  *datadir.Former          // whose place the node was to take when it started
 	pending []datadir.PendingReplica // shards to recover
@@ -66,13 +107,16 @@ type Life struct {
 }
 
 // New returns the life of a node, which answers others from now on.
-func New(n *core.Node, opts Options) *Life {
-	l := &Life{Node: n, opts: opts, present: make(chan struct{}), changed: make(chan struct{}, 1)}
+func New(deps Deps, opts Options) *Life {
+	l := &Life{Deps: deps, opts: opts, present: make(chan struct{}), changed: make(chan struct{}, 1)}
 	l.recall.parted = make(chan struct{}, 1)
-	core.HandleEarly(n, methodRecall, l.answerRecall)
-	core.HandleEarly(n, methodSpare, l.spare)
-	core.Handle(n, methodRemoved, core.Plain(l.answerRemoved))
-	core.Handle(n, methodRelease, core.Plain(l.release))
+	core.HandleEarly(l.Network, methodPromise, l.promise)
+	core.HandleEarly(l.Network, methodStands, l.stands)
+	core.HandleEarly(l.Network, methodJoin, l.letIn)
+	core.HandleEarly(l.Network, methodRecall, l.answerRecall)
+	core.HandleEarly(l.Network, methodSpare, l.spare)
+	core.Handle(l.Network, methodRemoved, core.Plain(l.answerRemoved))
+	core.Handle(l.Network, methodRelease, core.Plain(l.release))
 	return l
 }
 
@@ -103,7 +147,7 @@ func (l *Life) Begin(ctx context.Context) error {
 	if err := l.openStorage(); err != nil {
 		return l.withoutLog(ctx, err)
 	}
-	if err := l.Start(); err != nil {
+	if err := l.Host.Start(); err != nil {
 		return err
 	}
 	// A new copy of the metadata begins with their history, by which nothing is to be hosted.

@@ -16,7 +16,21 @@ import (
 
 // newLife returns that of a node that does not run.
 func newLife(peers *coretest.Peers) *Life {
-	return New(core.New(coretest.Ports(peers), core.Self{}, new(core.Options)), Options{})
+	return lifeOf(core.New(coretest.Ports(peers), core.Self{}, new(core.Options)))
+}
+
+// newSecond is newLife for node 2 of two.
+func newSecond(t *testing.T, first gossip.Node) *Life {
+	n := core.New(coretest.Ports(nil), core.Self{}, new(core.Options))
+	coretest.Second(t, n, first)
+	return lifeOf(n)
+}
+
+func lifeOf(n *core.Node) *Life {
+	return New(Deps{
+		Identity: &n.Identity, Scheduler: &n.Scheduler, RunState: &n.RunState, Network: &n.Network, Store: &n.Store,
+		MetaClient: &n.MetaClient, Actors: &n.Actors, Cluster: n, Shards: &n.Shards,
+	}, Options{})
 }
 
 // Goal: a node that could not give up its votes before it stopped keeps them when it is back: it
@@ -24,8 +38,7 @@ func newLife(peers *coretest.Peers) *Life {
 func TestWhoIsBackPartsNoMore(t *testing.T) {
 	t.Parallel()
 	for boot, parts := range map[uint64]bool{7: true, 8: false} {
-		l := newLife(nil)
-		coretest.Second(t, l.Node, gossip.Node{Name: "n1", BootEpoch: boot})
+		l := newSecond(t, gossip.Node{Name: "n1", BootEpoch: boot})
 		l.parting.Store(&parting{node: 1, bootEpoch: 7})
 		require.Equal(t, parts, l.IsParting(1))
 		require.False(t, l.IsParting(2))

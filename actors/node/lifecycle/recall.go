@@ -135,10 +135,8 @@ const recallPause = 100 * time.Millisecond
 
 // recalled asks a peer once and tells if it has answered.
 func (l *Life) recalled(peer string) bool {
-	ctx, cancel := l.Work.Within(l.Living, core.CallTimeout)
-	defer cancel()
 	var resp recallResponse
-	err := l.Call(ctx, peer, methodRecall, l.recall.request, &resp)
+	err := l.CallWithin(l.Living, core.CallTimeout, peer, methodRecall, l.recall.request, &resp)
 	switch {
 	case errors.Is(err, link.ErrUnreachable), errors.Is(err, link.ErrUnknownOutcome), resp.Later:
 		return false

@@ -16,7 +16,9 @@ func TestWhoHasForgottenSpeaksToNobody(t *testing.T) {
 	l := newLife(nil)
 	var ended error
 	l.Ended = func(err error) { ended = err }
-	require.NoError(t, l.Open(datadir.Options{FS: vfs.NewMem(1), Path: "/data"}))
+	dir, err := datadir.Open(datadir.Options{FS: vfs.NewMem(1), Path: "/data", Random: func([]byte) {}})
+	require.NoError(t, err)
+	l.Dir = dir
 	l.recall.heard.Store("n2", true)
 	require.True(t, l.Knows("n2"))
 	l.forgot("it had more")
@@ -29,11 +31,11 @@ func TestWhoIsGoneIsAskedLater(t *testing.T) {
 	t.Parallel()
 	l := newLife(nil)
 	l.recall.heard.Store("n2", false)
-	l.LinkChanged("n2", true)
+	l.SetLinked("n2", true)
 	require.False(t, l.recallLater("n2"))
 	_, asked := l.recall.heard.Load("n2")
 	require.True(t, asked)
-	l.LinkChanged("n2", false)
+	l.SetLinked("n2", false)
 	require.True(t, l.recallLater("n2"))
 	_, asked = l.recall.heard.Load("n2")
 	require.False(t, asked)

@@ -24,7 +24,7 @@ func (l *Life) recoverPending(ctx context.Context) error {
 		var failed error
 		done := make(chan struct{})
 		l.Work.Go("recover", func() { // a storage failure ends the node, and not this call
-			failed = l.Log.Rescue(ctx, l.DataOptions(p.Shard, p.Replica, deaf{}), replica.Rescue{Node: l.Name, From: p.Replica, To: to})
+			failed = l.Log.Rescue(ctx, l.Host.DataOptions(p.Shard, p.Replica, deaf{}), replica.Rescue{Node: l.Name, From: p.Replica, To: to})
 			close(done)
 		})
 		if l.Work.Await(ctx, done) != nil {

@@ -20,7 +20,7 @@ func (l *Life) GiveAwayLeaders(ctx context.Context) error {
 	if l.recall.over.Load() { // its Raft speaks to nobody any more
 		return nil
 	}
-	if l.Node.GiveAwayLeaders(ctx) != nil {
+	if l.Host.GiveAwayLeaders(ctx) != nil {
 		l.Logger.Info().Msg("not all shards could be handed to other nodes in time: they elect new leaders")
 	}
 	return nil

@@ -42,8 +42,7 @@ func (w *witnesses) Call(_ context.Context, peer, _ string, _ []byte) ([]byte, e
 
 // superseded returns n2, whose replica 2 of the metadata was removed without its knowledge.
 func superseded(t *testing.T, voters map[uint64]string) (*Life, *witnesses) {
-	l, w := newLife(nil), &witnesses{}
-	coretest.Second(t, l.Node, gossip.Node{})
+	l, w := newSecond(t, gossip.Node{}), &witnesses{}
 	for _, name := range []string{"n1", "n3"} {
 		w.Nodes = append(w.Nodes, discovery.Entry{Node: gossip.Node{Name: name, ClusterID: "c"}, State: discovery.Alive})
 	}
@@ -61,7 +60,9 @@ func TestWhoHasNoVoteAsksAfterItsStanding(t *testing.T) {
 
 	l, w = superseded(t, map[uint64]string{1: "n1"})
 	var ended error
-	l.Ended = func(err error) { ended = err; l.Cease() }
+	running, stop := context.WithCancel(t.Context())
+	defer stop()
+	l.Living, l.Ended = running, func(err error) { ended = err; stop() }
 	l.WatchStanding()
 	require.Equal(t, []string{"n1", "n3"}, w.asked)
 	require.ErrorIs(t, ended, ErrSuperseded)

@@ -36,7 +36,7 @@ func (l *Life) isStillborn() bool {
 	if len(id.Founders) == 0 || id.NodeID != 0 || len(l.pending) > 0 {
 		return false
 	}
-	if image := l.Image.Load(); image != nil && image.ClusterID() != "" {
+	if core.HasCluster(l.Image.Load()) {
 		return false
 	}
 	// A log begins with an entry for each founder. The next one comes from a leader.

@@ -109,7 +109,7 @@ func (s *succession) step(ctx context.Context) (done bool, err error) {
 		s.waits(waiting + refused)
 		return false, nil
 	}
-	steps, err := changes.Remove(ctx, s.Node, image, old.Name)
+	steps, err := s.Changes.Remove(ctx, image, old.Name)
 	if err != nil {
 		return false, err
 	}
@@ -195,7 +195,7 @@ func (s *succession) rival(members []*metafsm.Broker) (rival *metafsm.Broker, ab
 // done when nothing is on its way any more that would leave them uneven, as where another node
 // takes a place at the same time, or is away for a moment.
 func (s *succession) inherit(ctx context.Context, image *metafsm.Image) (done bool, err error) {
-	if err := changes.Prefer(ctx, s.Node, image); err != nil {
+	if err := s.Changes.Prefer(ctx, image); err != nil {
 		return false, err
 	}
 	return isComplete(image) || s.Since(s.began) > inheritMax, nil

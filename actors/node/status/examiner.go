@@ -1,11 +1,19 @@
 package status
 
 import (
+	"context"
 	"encoding/json"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"chronik/actors/control/leaders"
+	"chronik/actors/runtime"
+	"chronik/actors/shards/partition"
+	"chronik/actors/shards/progress"
+	"chronik/actors/shards/retention"
+	"chronik/cluster/placement"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -26,14 +34,44 @@ const (
 	hurtMax = 100
 )
 
+// Replication reports the state of the cluster's shards and exchanges this node's condition with peers.
+type Replication interface {
+	Placement() placement.Params
+	ControllerID() int32
+	LeaderOf(shard uint64) (*metafsm.Broker, error)
+	Leaderless() (electing, lost []uint64)
+	HasMajority(image *metafsm.Image, s *metafsm.Shard) bool
+	Progress(shard uint64) (progress.Shard, bool)
+	GatherProgress(ctx context.Context, image *metafsm.Image) (core.Known, []string)
+	Unreached() []*metafsm.Broker
+	TellMeta()
+	SetDelay(d time.Duration)
+}
+
+// Deps are the components that a [Examiner] observes.
+type Deps struct {
+	*core.Identity
+	*core.Scheduler
+	*core.RunState
+	*core.Network
+	*core.Store
+	*core.MetaClient
+	*core.Actors
+	Replication
+	Shards  *core.Shards
+	Leaders *leaders.Table
+	Table   *partition.Table
+	Stalls  *retention.Stalls
+	Groups  interface{ Refs() []*runtime.Ref }
+	Metrics prometheus.Registerer
+	// Predecessor returns the previous incarnation that the node has yet to replace, or nil.
+	Predecessor func(*metafsm.Image) *metafsm.Broker
+}
+
 // Examiner looks at a node, beside its actors: one of them could be stuck like those that it is
 // to find.
 type Examiner struct {
-	*core.Node
-	// Predecessor returns the previous incarnation that the node has yet to replace, or nil. It
-	// must be set before Start.
-	Predecessor func(*metafsm.Image) *metafsm.Broker
-
+	Deps
 	more func(*doctor.Facts)
 
 	last   atomic.Pointer[examination]
@@ -61,11 +99,11 @@ type Examiner struct {
 
 // New returns a node's examiner, which answers those of others from now on. more adds the facts
 // of the node's clients.
-func New(n *core.Node, more func(*doctor.Facts)) *Examiner {
-	x := &Examiner{Node: n, more: more}
+func New(deps Deps, more func(*doctor.Facts)) *Examiner {
+	x := &Examiner{Deps: deps, more: more, standings: make(map[int32][]groupfsm.Standing)}
 	x.measureTxns()
-	core.Handle(n, methodTails, core.Plain(x.ownTails))
-	core.Handle(n, methodOutlook, core.Plain(func(*struct{}) ([]byte, error) {
+	core.Handle(x.Network, methodTails, core.Plain(x.ownTails))
+	core.Handle(x.Network, methodOutlook, core.Plain(func(*struct{}) ([]byte, error) {
 		o, err := x.outlook()
 		if err != nil {
 			return nil, err
@@ -128,9 +166,6 @@ type examination struct {
 func (x *Examiner) SetStandings(partition int32, groups []groupfsm.Standing) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.standings == nil {
-		x.standings = make(map[int32][]groupfsm.Standing)
-	}
 	x.standings[partition] = groups
 }
 

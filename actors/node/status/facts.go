@@ -14,7 +14,7 @@ import (
 // facts looks at the node. Nothing in it waits for an actor or another node.
 func (x *Examiner) facts() *doctor.Facts {
 	f := &doctor.Facts{
-		Now: x.Work.Now(), Disk: x.diskFacts(), Groups: x.groupFacts(), Unready: x.unready(), Node: x.ID(), WithoutThem: x.WithoutThem(),
+		Now: x.Work.Now(), Disk: x.diskFacts(), Groups: x.groupFacts(), Unready: x.unready(), Node: x.ID(), WithoutThem: x.WithoutThem(x.Dir.Path),
 	}
 	for _, a := range x.System.Backlogs(doctor.HotAfter) {
 		f.Actors = append(f.Actors, doctor.Actor{Name: a.Ref.Name(), Cause: a.Cause, Waited: max(a.Waited, a.Busy)})

@@ -201,7 +201,7 @@ func (x *Examiner) lostMajority(c *adminapi.Cluster) string {
 	if len(absent) > 1 {
 		until = "enough of the nodes " + core.IDs(absent) + " run again"
 	}
-	return fmt.Sprintf("shards %s take no records until %s; %s", core.IDs(shards), until, x.WithoutThem())
+	return fmt.Sprintf("shards %s take no records until %s; %s", core.IDs(shards), until, x.WithoutThem(x.Dir.Path))
 }
 
 // fullDisk says to people what is wrong and what helps.

@@ -1,8 +1,10 @@
-package core
+package lifecycle
 
 import (
 	"context"
 	"testing"
+
+	"chronik/actors/node/core"
 
 	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
@@ -14,7 +16,7 @@ import (
 
 // silentPeers answer nothing until the test ends.
 type silentPeers struct {
-	Peers
+	core.Peers
 	until context.Context
 }
 
@@ -28,7 +30,7 @@ func (p silentPeers) Call(context.Context, string, string, []byte) ([]byte, erro
 func TestPlansThatStandAreTold(t *testing.T) {
 	t.Parallel()
 	system := runtime.NewSystem(runtime.Options{Name: "test", Logger: zerolog.Nop()})
-	n := New(Ports{System: system, Work: runtime.Goroutines{}, Peers: silentPeers{until: t.Context()}}, Self{Name: "n1"}, nil)
+	n := lifeOf(core.New(core.Ports{System: system, Work: runtime.Goroutines{}, Peers: silentPeers{until: t.Context()}}, core.Self{Name: "n1"}, nil))
 	ask := func(id string) (resp standsResponse, err error) {
 		raw, err := msgpack.Marshal(map[string]string{"cluster_id": id})
 		require.NoError(t, err)

@@ -1,11 +1,12 @@
-package core
+package lifecycle
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"time"
+
+	"chronik/actors/node/core"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -29,9 +30,6 @@ const (
 func Unclustered(method string) bool {
 	return method == methodJoin || method == methodPromise || method == methodStands
 }
-
-// CallTimeout bounds a call to another node.
-const CallTimeout = 5 * time.Second
 
 type promiseRequest struct {
 	ClusterID string              `msgpack:"cluster_id"`
@@ -65,38 +63,36 @@ type joinResponse struct {
 
 // Form begins to make a new node part of a cluster. Once opts.Decided is called, the owner
 // writes the place down and tells it to [Node.Place].
-func (n *Node) Form(opts formation.Options, view func() formation.ViewChanged) error {
+func (l *Life) Form(opts formation.Options, view func() formation.ViewChanged) error {
 	brief := func(ref *runtime.Ref) { ref.Send(view()) }
-	opts.Self, opts.Peers, opts.Resume = n.Name, formationPeers{n}, brief
-	return n.Spawn(&n.Formation, "formation", func() runtime.Actor { return formation.New(opts) }, brief)
+	opts.Self, opts.Peers, opts.Resume = l.Name, formationPeers{l}, brief
+	return l.Spawn(&l.formation, "formation", func() runtime.Actor { return formation.New(opts) }, brief)
 }
 
 // Founding returns the command that makes the metadata of the cluster that the node has founded,
 // nil if it has founded none or knows that they are made.
-func (n *Node) Founding() *metafsm.InitCluster {
-	place := n.Place.Load()
-	if len(place.Founders) == 0 || hasCluster(n.Image.Load()) {
+func (l *Life) Founding() *metafsm.InitCluster {
+	place := l.Place.Load()
+	if len(place.Founders) == 0 || core.HasCluster(l.Image.Load()) {
 		return nil
 	}
-	cmd := &metafsm.InitCluster{ClusterID: place.ClusterID, MetaShard: MetaShard}
+	cmd := &metafsm.InitCluster{ClusterID: place.ClusterID, MetaShard: core.MetaShard}
 	for _, f := range place.Founders {
 		cmd.Members = append(cmd.Members, metafsm.Member(f))
 	}
 	return cmd
 }
 
-func hasCluster(image *metafsm.Image) bool { return image != nil && image.ClusterID() != "" }
-
 // Registration returns the command by which the node tells the cluster that it has started.
-func (n *Node) Registration() *metafsm.RegisterBroker {
-	return &metafsm.RegisterBroker{Name: n.Name, BootEpoch: n.BootEpoch, ID: n.ID(), Listeners: n.Listeners, Rack: n.Rack, MaxLevel: n.MaxLevel}
+func (l *Life) Registration() *metafsm.RegisterBroker {
+	return &metafsm.RegisterBroker{Name: l.Name, BootEpoch: l.BootEpoch, ID: l.ID(), Listeners: l.Listeners, Rack: l.Rack, MaxLevel: l.MaxLevel}
 }
 
 // AskToJoin asks a member for a place in its cluster, or for a new replica of the metadata if the
 // node has a place. A [formation.Refusal] is what every member would say.
-func (n *Node) AskToJoin(peer string) (formation.Membership, error) {
+func (l *Life) AskToJoin(peer string) (formation.Membership, error) {
 	var resp joinResponse
-	err := n.callNew(peer, methodJoin, &joinRequest{BootEpoch: n.BootEpoch, Listeners: n.Listeners, Rack: n.Rack, MaxLevel: n.MaxLevel}, &resp)
+	err := l.CallWithin(context.Background(), core.CallTimeout, peer, methodJoin, &joinRequest{BootEpoch: l.BootEpoch, Listeners: l.Listeners, Rack: l.Rack, MaxLevel: l.MaxLevel}, &resp)
 	switch {
 	case err != nil:
 	case resp.Refused != "":
@@ -107,50 +103,46 @@ func (n *Node) AskToJoin(peer string) (formation.Membership, error) {
 	return formation.Membership{ClusterID: resp.ClusterID, MetaReplica: resp.MetaReplica, NodeID: resp.NodeID, Founders: resp.Founders}, err
 }
 
-func (n *Node) callNew(peer, method string, req, resp any) error {
-	ctx, cancel := n.Work.Within(context.Background(), CallTimeout)
-	defer cancel()
-	return n.Call(ctx, peer, method, req, resp)
-}
-
 // formationPeers asks other nodes.
-type formationPeers struct{ n *Node }
+type formationPeers struct{ l *Life }
 
 // Promise implements formation.Peers.
 func (p formationPeers) Promise(peer string, plan formation.Plan, reply func(error)) {
-	p.n.Work.Go("formation", func() { reply(p.n.callNew(peer, methodPromise, new(promiseRequest(plan)), nil)) })
+	p.l.Work.Go("formation", func() {
+		reply(p.l.CallWithin(context.Background(), core.CallTimeout, peer, methodPromise, new(promiseRequest(plan)), nil))
+	})
 }
 
 // Stands implements formation.Peers.
 func (p formationPeers) Stands(peer, clusterID string, reply func(bool, error)) {
-	p.n.Work.Go("formation", func() {
+	p.l.Work.Go("formation", func() {
 		var resp standsResponse
-		err := p.n.callNew(peer, methodStands, &standsRequest{ClusterID: clusterID}, &resp)
+		err := p.l.CallWithin(context.Background(), core.CallTimeout, peer, methodStands, &standsRequest{ClusterID: clusterID}, &resp)
 		reply(resp.Stands, err)
 	})
 }
 
 // Join implements formation.Peers.
 func (p formationPeers) Join(peer string, reply func(formation.Membership, error)) {
-	p.n.Work.Go("formation", func() { reply(p.n.AskToJoin(peer)) })
+	p.l.Work.Go("formation", func() { reply(p.l.AskToJoin(peer)) })
 }
 
-func (n *Node) promise(ctx context.Context, peer string, req *promiseRequest) (struct{}, error) {
+func (l *Life) promise(ctx context.Context, peer string, req *promiseRequest) (struct{}, error) {
 	plan := formation.Plan{ClusterID: req.ClusterID, By: peer, Founders: req.Founders}
-	_, err := n.askFormation(ctx, func(reply func(bool, error)) any {
+	_, err := l.askFormation(ctx, func(reply func(bool, error)) any {
 		return &formation.PromiseAsked{Plan: plan, Reply: func(err error) { reply(true, err) }}
 	})
 	return struct{}{}, err
 }
 
-func (n *Node) stands(ctx context.Context, _ string, req *standsRequest) (*standsResponse, error) {
-	stands, err := n.askFormation(ctx, func(reply func(bool, error)) any { return &formation.PlanAsked{ClusterID: req.ClusterID, Reply: reply} })
+func (l *Life) stands(ctx context.Context, _ string, req *standsRequest) (*standsResponse, error) {
+	stands, err := l.askFormation(ctx, func(reply func(bool, error)) any { return &formation.PlanAsked{ClusterID: req.ClusterID, Reply: reply} })
 	return &standsResponse{Stands: stands}, err
 }
 
 // askFormation sends the actor a question, and waits for the answer.
-func (n *Node) askFormation(ctx context.Context, question func(reply func(bool, error)) any) (bool, error) {
-	if !n.Formation.Runs() {
+func (l *Life) askFormation(ctx context.Context, question func(reply func(bool, error)) any) (bool, error) {
+	if !l.formation.Runs() {
 		return false, errors.New("it is a member of a cluster or still starting")
 	}
 	var (
@@ -158,11 +150,11 @@ func (n *Node) askFormation(ctx context.Context, question func(reply func(bool, 
 		refusal error
 	)
 	done := make(chan struct{})
-	n.Formation.Send(question(func(answer bool, err error) {
+	l.formation.Send(question(func(answer bool, err error) {
 		yes, refusal = answer, err
 		close(done)
 	}))
-	if err := n.Work.Await(ctx, done); err != nil {
+	if err := l.Work.Await(ctx, done); err != nil {
 		return false, err
 	}
 	return yes, refusal
@@ -171,28 +163,28 @@ func (n *Node) askFormation(ctx context.Context, question func(reply func(bool, 
 // letIn answers a node that wants to join. A founder is told its place in the
 // plan, which needs nobody else: the cluster may wait for it. Any other node is
 // registered and given a replica of the metadata shard.
-func (n *Node) letIn(ctx context.Context, peer string, req *joinRequest) (*joinResponse, error) {
-	own, image := n.Place.Load(), n.Image.Load()
+func (l *Life) letIn(ctx context.Context, peer string, req *joinRequest) (*joinResponse, error) {
+	own, image := l.Place.Load(), l.Image.Load()
 	if own == nil {
 		return nil, errors.New("it is not in a cluster itself")
 	}
 	resp := &joinResponse{ClusterID: own.ClusterID}
-	if !hasCluster(image) {
+	if !core.HasCluster(image) {
 		if resp.place(own.Founders, peer) {
 			return resp, nil
 		}
 		return nil, errors.New("its cluster is not complete yet")
 	}
 	var founders []formation.Founder
-	for _, m := range InitialMembers(image, image.Shard(MetaShard)) {
+	for _, m := range core.InitialMembers(image, image.Shard(core.MetaShard)) {
 		founders = append(founders, formation.Founder(m))
 	}
 	// Who has lost the place of a founder joins like others.
-	if resp.place(founders, peer) && !image.Shard(MetaShard).Forgotten(resp.MetaReplica) {
+	if resp.place(founders, peer) && !image.Shard(core.MetaShard).Forgotten(resp.MetaReplica) {
 		return resp, nil
 	}
 	resp.Founders = nil
-	res, err := n.Propose(ctx, &metafsm.RegisterBroker{
+	res, err := l.Propose(ctx, &metafsm.RegisterBroker{
 		Name: peer, BootEpoch: req.BootEpoch, Listeners: req.Listeners, Rack: req.Rack, MaxLevel: req.MaxLevel,
 	})
 	if res.Code == kerr.UnsupportedVersion.Code {
@@ -202,7 +194,7 @@ func (n *Node) letIn(ctx context.Context, peer string, req *joinRequest) (*joinR
 		return nil, fmt.Errorf("register: %w", err)
 	}
 	resp.NodeID = res.BrokerID
-	if res, err = n.Propose(ctx, &metafsm.AddReplica{Shard: MetaShard, Node: resp.NodeID}); err != nil {
+	if res, err = l.Propose(ctx, &metafsm.AddReplica{Shard: core.MetaShard, Node: resp.NodeID}); err != nil {
 		return nil, fmt.Errorf("add a replica of the metadata: %w", err)
 	}
 	resp.MetaReplica = res.ReplicaID

@@ -83,7 +83,7 @@ func Start(ctx context.Context, cfg Config) (*Broker, error) {
 	}
 	for {
 		b, err := startOnce(ctx, cfg)
-		why := lifecycle.StartsAgain(err)
+		why := lifecycle.RestartReason(err)
 		if why == "" || ctx.Err() != nil {
 			return b, err
 		}
@@ -163,7 +163,7 @@ func (b *Broker) start(ctx context.Context) (err error) {
 	if err := b.openAudit(); err != nil {
 		return err
 	}
-	b.node.System = runtime.NewSystem(runtime.Options{Name: "node", Logger: b.log, Registerer: b.registry, Clock: b.node.Clock, OnGiveUp: b.node.Examiner.ActorGaveUp})
+	b.node.System = runtime.NewSystem(runtime.Options{Name: "node", Logger: b.log, Registerer: b.registry, Clock: b.node.Clock, OnGiveUp: b.node.Monitor.ActorGaveUp})
 	b.loadPolicy()
 	b.serveAdmin()
 	if b.cfg.OnAnswering != nil {

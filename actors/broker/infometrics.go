@@ -31,7 +31,7 @@ func (b *Broker) registerInfoMetrics() {
 	gauge("cluster_nodes", "Members of the cluster, including those that are down; 0 until this node has metadata.", nil,
 		ofImage(func(i *metafsm.Image) float64 { return float64(len(i.Brokers())) }))
 	gauge("ready", "1 if /ready returns 200: this node serves Kafka clients and has caught up.", nil, func() float64 {
-		if len(b.node.Examiner.NotReady()) > 0 {
+		if len(b.node.Monitor.NotReady()) > 0 {
 			return 0
 		}
 		return 1

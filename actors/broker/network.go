@@ -95,7 +95,7 @@ func (b *Broker) startNetwork(ctx context.Context) error {
 	})
 	n.gossip, err = gossip.Open(gossip.Options{
 		BindAddr: b.cfg.GossipAddr, AdvertiseAddr: b.cfg.AdvertiseGossipAddr, Self: self, Keys: keys, PlainToo: b.cfg.ClusterTLS.Optional, Events: n.heardOf, Logger: b.log, Registerer: b.registry,
-		Admission: &gossip.Admission{Seeds: b.cfg.Join, ClusterID: b.node.Life.FormerCluster()},
+		Admission: &gossip.Admission{Seeds: b.cfg.Join, ClusterID: b.node.Lifecycle.FormerCluster()},
 	})
 	if err != nil {
 		return fmt.Errorf("gossip-addr %s: %w", b.cfg.GossipAddr, err)
@@ -119,13 +119,13 @@ func (b *Broker) startNetwork(ctx context.Context) error {
 		Listener: n.raftLn, TLS: b.linkTLS(), PlainToo: b.cfg.ClusterTLS.Optional, Faults: b.chaos.links, Resolve: n.discovery.Resolve,
 		Unclustered: lifecycle.Unclustered,
 		OnFrame: func(peer string, frame []byte) error {
-			if host := n.host.Load(); host != nil && b.node.Life.Knows(peer) {
+			if host := n.host.Load(); host != nil && b.node.Lifecycle.Cleared(peer) {
 				return host.Receive(peer, frame)
 			}
 			return nil // not ready; Raft repeats what matters
 		},
 		OnCall: b.node.Answer, OnGuest: b.answerInvited, OnPeer: b.peerChanged,
-		Heartbeat: b.node.Examiner.Announcement, OnHeartbeat: b.node.Heard,
+		Heartbeat: b.node.Monitor.Announcement, OnHeartbeat: b.node.Heard,
 		Logger: b.log, Registerer: b.registry,
 	})
 	if err != nil {
@@ -170,7 +170,7 @@ func (b *Broker) gossipNode() gossip.Node {
 		Version: b.cfg.Version, RaftAddr: b.net.raftAddr, AdminAddr: reachable(b.addrs.Admin, b.net.raftAddr), Rack: b.cfg.Rack, Health: gossip.HealthStarting,
 	}
 	if b.node.ClusterID() == "" {
-		n.Expect = b.node.Life.Expect()
+		n.Expect = b.node.Lifecycle.Expect()
 	}
 	return n
 }

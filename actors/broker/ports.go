@@ -51,7 +51,7 @@ func (b *Broker) settings() node.Settings {
 	return node.Settings{
 		Self: core.Self{Label: cfg.Name, Rack: cfg.Rack, MaxLevel: cfg.MaxLevel},
 		Dir:  datadir.Options{FS: cfg.FS, Path: cfg.DataDir},
-		Life: lifecycle.Options{
+		Lifecycle: lifecycle.Options{
 			Expect: cfg.Expect, Seeded: len(cfg.Join) > 0, FormTimeout: cfg.FormTimeout, ShutdownTimeout: cfg.ShutdownTimeout, Storage: &b.storage,
 			Promised: b.net.promised, Rejected: b.net.rejected,
 		},

@@ -19,12 +19,12 @@ import (
 )
 
 func (b *Broker) serveAdmin() {
-	x := b.node.Examiner
+	x := b.node.Monitor
 	b.registerInfoMetrics()
 	b.servers.admin = admin.New(admin.Options{
 		Ready: x.NotReady, Serving: x.NotServing, Degraded: b.degraded, Health: x.Unhealthy,
 		Gatherer: b.registry, Cluster: x.Cluster, Diagnosis: x.Diagnosis, Overview: x.Overview,
-		Change: b.node.Change, CanStop: b.node.CanStop, Chaos: b.chaosAgent, Topics: b.node.Keeper.Topics, Compare: b.node.Keeper.Compare,
+		Change: b.node.Change, CanStop: b.node.CanStop, Chaos: b.chaosAgent, Topics: b.node.Integrity.Topics, Compare: b.node.Integrity.Compare,
 		Invite: b.invite, Rotation: b.rotationStatus, Policies: policyPort{b}, Names: b.ownNames(), Access: b.adminAccess(), ConnsMax: adminConnsMax(maxOpenFiles()),
 	}, b.servers.adminLn)
 	b.servers.wg.Go(func() {
@@ -36,13 +36,13 @@ func (b *Broker) serveAdmin() {
 
 // degraded names what this node does not serve though it is ready.
 func (b *Broker) degraded() []string {
-	out := b.node.Examiner.Degraded()
+	out := b.node.Monitor.Degraded()
 	if b.node.Ready.Load() { // there is no discovery before
 		if foreign := b.net.discovery.Foreign(); foreign != "" {
 			out = append(out, foreign)
 		}
 	}
-	return append(out, b.node.Keeper.Offline()...)
+	return append(out, b.node.Integrity.Offline()...)
 }
 
 // shardsPort gives handlers the shards' Raft groups.

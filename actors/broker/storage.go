@@ -64,8 +64,8 @@ func (s *storage) OpenRaft(promises []raft.Promise) (_ core.Raft, err error) {
 	deployment.Write([]byte(n.ClusterID()))
 	s.raft, err = raft.Open(raft.Options{
 		Dir: n.Dir.Join(datadir.RaftDir), FS: b.cfg.FS, NodeName: n.Name, DeploymentID: max(deployment.Sum64(), 1), Log: s.log,
-		OnLeader: n.LeaderChanged, OnRemoved: n.ReplicaRemoved, DiskFull: n.DiskFull, OnRoom: n.RoomChanged, OnForgotten: n.Life.ReplicaForgot, OnHalt: s.halt, Promises: promises,
-		Wire: wire{b.net.links.Load(), n.Life}, ForwardProposals: func(shardID uint64) bool { return shardID == MetaShard },
+		OnLeader: n.LeaderChanged, OnRemoved: n.ReplicaRemoved, DiskFull: n.DiskFull, OnRoom: n.RoomChanged, OnForgotten: n.Lifecycle.ReplicaLostEntries, OnHalt: s.halt, Promises: promises,
+		Wire: wire{b.net.links.Load(), n.Lifecycle}, ForwardProposals: func(shardID uint64) bool { return shardID == MetaShard },
 		CatchUp: raft.CatchUp{SnapshotBytesPerSecond: b.cfg.SnapshotBytesPerSecond, RetainBytes: b.cfg.RetainLogBytes},
 		Logger:  b.log, Registerer: b.registry,
 	})
@@ -120,12 +120,12 @@ func (e engine) NewProposer(shardID uint64, onLost func(uint64)) commit.Proposer
 // wire is the links as Raft may use them.
 type wire struct {
 	links *link.Network
-	life  *lifecycle.Life
+	life  *lifecycle.Manager
 }
 
 // Post implements raft.Wire.
 func (w wire) Post(peer string, f raft.Frame) bool {
-	return w.life.Knows(peer) && w.links.Post(peer, f)
+	return w.life.Cleared(peer) && w.links.Post(peer, f)
 }
 
 // close ends Raft and its log, as far as they were opened.

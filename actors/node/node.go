@@ -22,7 +22,7 @@ type Settings struct {
 	Self      core.Self
 	Dir       datadir.Options
 	Actors    core.Options
-	Life      lifecycle.Options
+	Lifecycle lifecycle.Options
 	Integrity integrity.Options
 	// Facts adds to what the doctor is told what only the owner knows: its clients and certificates.
 	Facts func(*doctor.Facts)
@@ -31,9 +31,9 @@ type Settings struct {
 // Node is a whole node.
 type Node struct {
 	*core.Node
-	Life     *lifecycle.Life
-	Keeper   *integrity.Keeper
-	Examiner *status.Examiner
+	Lifecycle *lifecycle.Manager
+	Integrity *integrity.Checker
+	Monitor   *status.Monitor
 
 	changes  changes.Runner
 	settings Settings
@@ -44,29 +44,29 @@ func New(ports core.Ports, s Settings) *Node {
 	n := &Node{settings: s}
 	o := &n.settings.Actors
 	n.Node = core.New(ports, s.Self, o)
-	s.Life.Host = n.host
+	s.Lifecycle.Host = n.host
 	n.changes = changes.Runner{Identity: &n.Identity, Scheduler: &n.Scheduler, RunState: &n.RunState, Network: &n.Network, Cluster: n.Node}
 	n.changes.Handle()
-	n.Life = lifecycle.New(lifecycle.Deps{
+	n.Lifecycle = lifecycle.New(lifecycle.Deps{
 		Identity: &n.Identity, Scheduler: &n.Scheduler, RunState: &n.RunState, Network: &n.Network, Store: &n.Store, MetaClient: &n.MetaClient,
 		Actors: &n.Actors, Cluster: n.Node, Host: n.Node, Changes: &n.changes, Shards: &n.Shards, Random: ports.Random,
-	}, s.Life)
-	n.Keeper = integrity.New(integrity.Deps{
+	}, s.Lifecycle)
+	n.Integrity = integrity.New(integrity.Deps{
 		Identity: &n.Identity, Scheduler: &n.Scheduler, RunState: &n.RunState, Network: &n.Network, MetaClient: &n.MetaClient,
 		Actors: &n.Actors, Shards: &n.Shards, Leaders: &n.Leaders, Divided: &n.Divided, Metrics: n.Metrics, Restored: n.Restored,
 	}, s.Integrity)
-	n.Examiner = status.New(status.Deps{
+	n.Monitor = status.New(status.Deps{
 		Identity: &n.Identity, Scheduler: &n.Scheduler, RunState: &n.RunState, Network: &n.Network, Store: &n.Store, MetaClient: &n.MetaClient,
 		Actors: &n.Actors, Replication: n.Node, Shards: &n.Shards, Leaders: &n.Leaders, Table: &n.Table, Stalls: &n.Stalls,
-		Groups: &n.Groups, Metrics: n.Metrics, Predecessor: n.Life.Predecessor,
+		Groups: &n.Groups, Metrics: n.Metrics, Predecessor: n.Lifecycle.Predecessor,
 	}, s.Facts)
 	o.Hooks = core.Hooks{
-		MayBegin: n.Life.MayBegin, EndsFor: n.Life.StartsAnewFor, Remove: n.Life.Remove,
-		OnDamage: n.Keeper.Damaged, OnImage: n.Life.ImageChanged, OnRole: n.Life.Poke,
+		MayBegin: n.Lifecycle.MayBegin, EndsFor: n.Lifecycle.RejoinsFor, Remove: n.Lifecycle.Remove,
+		OnDamage: n.Integrity.Damaged, OnImage: n.Lifecycle.ImageChanged, OnRole: n.Lifecycle.Poke,
 	}
-	o.Metadata.Leaderless, o.Membership.Parting = n.Life.CheckStanding, n.Life.IsParting
-	o.Groups.OnStandings = n.Examiner.SetStandings
-	o.Transactions.OnEnd, o.Transactions.OnStanding = n.Examiner.TxnEnded, n.Examiner.SetTxnStanding
+	o.Metadata.Leaderless, o.Membership.Parting = n.Lifecycle.CheckRemoval, n.Lifecycle.IsParting
+	o.Groups.OnStandings = n.Monitor.SetStandings
+	o.Transactions.OnEnd, o.Transactions.OnStanding = n.Monitor.TxnEnded, n.Monitor.SetTxnStanding
 	return n
 }
 
@@ -75,17 +75,17 @@ func (n *Node) Open() error {
 	if err := n.Node.Open(n.settings.Dir); err != nil {
 		return err
 	}
-	return n.Life.Remember()
+	return n.Lifecycle.LoadState()
 }
 
 // Start returns when the node can serve clients. ctx bounds the start only. After some errors it
-// has to be built and started again, see [lifecycle.StartsAgain].
-func (n *Node) Start(ctx context.Context) error { return n.Life.Begin(ctx) }
+// has to be built and started again, see [lifecycle.RestartReason].
+func (n *Node) Start(ctx context.Context) error { return n.Lifecycle.Start(ctx) }
 
 // host starts hosting what the metadata say this node hosts.
 func (n *Node) host() error {
-	n.Examiner.Measure()
-	if err := n.Keeper.Start(); err != nil {
+	n.Monitor.Measure()
+	if err := n.Integrity.Start(); err != nil {
 		return err
 	}
 	return n.Host()
@@ -93,10 +93,10 @@ func (n *Node) host() error {
 
 // Serve marks the node as serving, once its clients can connect. It does not wait for the catch-up.
 func (n *Node) Serve() {
-	n.Examiner.Start()
+	n.Monitor.Start()
 	n.Go("reserve", n.Dir.Reserve.Hold)
-	n.Go("succeed", n.Life.Succeed)
-	n.Life.WatchStanding()
+	n.Go("succeed", n.Lifecycle.ReplacePredecessor)
+	n.Lifecycle.WatchRemoval()
 	n.Ready.Store(true)
 	n.Peers.SetHealth(gossip.HealthReady)
 }
@@ -113,14 +113,14 @@ func (n *Node) CanStop(ctx context.Context, q adminapi.StopQuery) (*adminapi.Sto
 
 // ViewChanged takes from gossip who is there. It does not wait.
 func (n *Node) ViewChanged(v *discovery.View) {
-	n.Life.ViewChanged(v)
-	n.TellReached()
+	n.Lifecycle.ViewChanged(v)
+	n.NotifyController()
 }
 
 // PeerChanged takes from a link that its peer is reached, or not any more. It does not wait.
 func (n *Node) PeerChanged(peer string, up bool) {
 	n.SetLinked(peer, up)
-	n.TellCondition()
-	n.TellReached()
-	n.Life.PeerChanged(peer, up)
+	n.PublishCondition()
+	n.NotifyController()
+	n.Lifecycle.PeerChanged(peer, up)
 }

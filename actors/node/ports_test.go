@@ -22,7 +22,7 @@ func TestNodeUsesOnlyItsPorts(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	for _, name := range append(files, "node.go", "stop.go") {
-		if strings.HasSuffix(name, "_test.go") || name == filepath.Join("datadir", "survey.go") { // for nodes that do not run
+		if strings.HasSuffix(name, "_test.go") || name == filepath.Join("datadir", "inspect.go") { // for nodes that do not run
 			continue
 		}
 		set := token.NewFileSet()

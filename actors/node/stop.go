@@ -34,15 +34,15 @@ type Steps struct {
 // the steps are bounded by ctx and by the time for a shutdown, but for a moment that each has in any
 // case; the errors are returned after all of them.
 func (n *Node) Stop(ctx context.Context, own Steps) error {
-	ctx, cancel := n.Work.Within(ctx, n.settings.Life.ShutdownTimeout)
+	ctx, cancel := n.Work.Within(ctx, n.settings.Lifecycle.ShutdownTimeout)
 	defer cancel()
 	n.Cease()
 	n.Peers.SetHealth(gossip.HealthStopping)
 	var errs []error
 	for _, s := range slices.Concat(
-		[]Step{{"leaders", n.Life.GiveAwayLeaders}}, own.Clients,
+		[]Step{{"leaders", n.Lifecycle.TransferLeaders}}, own.Clients,
 		[]Step{{"coordinators", n.Groups.Stop}, {"transactions", n.Txns.Stop}}, own.Requests,
-		[]Step{{"votes", n.Life.GiveUpVotes}}, own.Leave,
+		[]Step{{"votes", n.Lifecycle.ReleaseVotes}}, own.Leave,
 		[]Step{{"actors", n.System.Shutdown}, {"checkpoint", n.lastCheckpoint}}, own.Last,
 	) {
 		at := n.Work.Now()
@@ -75,8 +75,8 @@ func (n *Node) lastCheckpoint(ctx context.Context) error {
 	if n.Failed() {
 		return errors.New("skipped after a storage failure")
 	}
-	n.Life.NotePromises()
-	ctx, cancel := n.Work.Within(ctx, n.settings.Life.ShutdownTimeout/2)
+	n.Lifecycle.SavePositions()
+	ctx, cancel := n.Work.Within(ctx, n.settings.Lifecycle.ShutdownTimeout/2)
 	defer cancel()
 	for _, id := range n.Shards.IDs() {
 		s, ok := n.Shards.Get(id)

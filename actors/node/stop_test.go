@@ -36,7 +36,7 @@ func TestLastCheckpoint(t *testing.T) {
 			return 0, broken
 		}, broken},
 	} {
-		n := New(coretest.Ports(nil), Settings{Life: lifecycle.Options{ShutdownTimeout: time.Millisecond}})
+		n := New(coretest.Ports(nil), Settings{Lifecycle: lifecycle.Options{ShutdownTimeout: time.Millisecond}})
 		n.Shards.Add(2, c.checkpoint)
 		require.ErrorIs(t, n.lastCheckpoint(t.Context()), c.want)
 		require.Equal(t, c.want != nil, n.Failed())

@@ -19,7 +19,7 @@ func (w *world) findings() []adminapi.Finding {
 	var told []*adminapi.Diagnosis
 	for _, n := range w.members() {
 		if n.up {
-			if d, err := n.Examiner.Diagnosis(); err == nil {
+			if d, err := n.Monitor.Diagnosis(); err == nil {
 				told = append(told, d)
 			}
 		}

@@ -216,7 +216,7 @@ func (d *drill) repair(n, source *node) {
 	}
 	scrub()
 	d.await("a repair", leadsWithin, func() string {
-		if !n.serves() || len(n.Keeper.Offline()) > 0 {
+		if !n.serves() || len(n.Integrity.Offline()) > 0 {
 			return n.name + " does not serve all of its partitions" + n.excuse()
 		}
 		return ""

@@ -128,7 +128,7 @@ func (s storage) OpenRaft(promises []raft.Promise) (core.Raft, error) {
 	if n.cramped != nil {
 		n.cramped.Remove()
 	}
-	return n.openRaft(owner{n.Name, n.Life.Knows, n.LeaderChanged, n.ReplicaRemoved, n.Life.ReplicaForgot}, promises), nil
+	return n.openRaft(owner{n.Name, n.Lifecycle.Cleared, n.LeaderChanged, n.ReplicaRemoved, n.Lifecycle.ReplicaLostEntries}, promises), nil
 }
 
 // nodeLog is a node's write-ahead log as its replicas see it.

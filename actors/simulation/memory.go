@@ -51,7 +51,7 @@ func (o *operator) mend(n *node) {
 		n.goWithoutHelp()
 	}
 	whole := func() bool {
-		return n.serves() && n.Dir.Identity().Former == nil && len(n.Keeper.Offline()) == 0 && w.redundant()
+		return n.serves() && n.Dir.Identity().Former == nil && len(n.Integrity.Offline()) == 0 && w.redundant()
 	}
 	for life := -1; life != n.life || !whole(); {
 		w.await(context.Background(), time.Hour, whole)

@@ -115,7 +115,7 @@ func (n *node) start() error {
 func (n *node) damaged(partition uint64, damage *partlog.CorruptionError) {
 	for id, s := range n.journal.replicas {
 		if n.rotten != nil || s.image != nil && strings.HasPrefix(damage.Path, replica.Dir(n.Dir.Replicas(), id.ShardID, id.ReplicaID)+"/") {
-			n.Keeper.Damaged(partition, damage)
+			n.Integrity.Damaged(partition, damage)
 			return
 		}
 	}
@@ -126,7 +126,7 @@ func (n *node) damaged(partition uint64, damage *partlog.CorruptionError) {
 // started again for is no violation, nor is its removal; no fault here is a reason for anything else.
 func (n *node) ended(err error) {
 	w := n.w
-	why := lifecycle.StartsAgain(err)
+	why := lifecycle.RestartReason(err)
 	switch {
 	case n.cut:
 		panic(errAbandoned) // a replica would wait for ever for the end of the process

@@ -28,7 +28,7 @@ type neighbours struct {
 func (n *node) beginGossip() {
 	n.self = gossip.Node{Name: n.Name, ClusterID: n.ClusterID(), NodeID: n.ID(), BootEpoch: n.BootEpoch, Health: gossip.HealthStarting}
 	if n.self.ClusterID == "" {
-		n.self.Expect = n.Life.Expect()
+		n.self.Expect = n.Lifecycle.Expect()
 	}
 	n.gossips, n.linking, n.view, n.links = true, true, new(discovery.View), make(map[string]uint64)
 	n.look()
@@ -105,7 +105,7 @@ func (n *node) lookAtLink(name string) {
 		}
 	}
 	if boot != 0 {
-		n.Heard(name, m.Examiner.Announcement())
+		n.Heard(name, m.Monitor.Announcement())
 	}
 }
 

@@ -42,7 +42,7 @@ func (n *node) settings() whole.Settings {
 	return whole.Settings{
 		Self:      self,
 		Dir:       datadir.Options{FS: n.fs, Path: dataDir, ReserveBytes: 32 << 10},
-		Life:      lifecycle.Options{Expect: n.expect, Seeded: len(w.nodes) > 1, FormTimeout: time.Hour, ShutdownTimeout: 8 * time.Second, GarbagePause: time.Second, Storage: storage{n}},
+		Lifecycle: lifecycle.Options{Expect: n.expect, Seeded: len(w.nodes) > 1, FormTimeout: time.Hour, ShutdownTimeout: 8 * time.Second, GarbagePause: time.Second, Storage: storage{n}},
 		Integrity: integrity.Options{ScrubInterval: scrub, DigestInterval: 3 * time.Second, ScrubPace: atOnce, FillPace: atOnce, RecordsBytes: 400},
 		Facts:     func(*doctor.Facts) {},
 		Actors: core.Options{

@@ -52,7 +52,7 @@ var actorBugs = []bug{
 		test: "TestWrittenResponsesHoldNothing",
 	},
 	{
-		name: "a node without a vote misses its removal", file: "actors/node/lifecycle/standing.go",
+		name: "a node without a vote misses its removal", file: "actors/node/lifecycle/removal.go",
 		right: "\tif votes() {", wrong: "\tif !votes() {",
 		test: "TestWhoHasNoVoteAsksAfterItsStanding",
 	},
@@ -122,7 +122,7 @@ var actorBugs = []bug{
 		test: "TestNewsIsOrdered",
 	},
 	{
-		name: "a stray replica that cannot be removed stops the start", file: "actors/node/lifecycle/join.go",
+		name: "a stray replica that cannot be removed stops the start", file: "actors/node/lifecycle/register.go",
 		right: "l.removeNowOrLater(l.removeStrays)", wrong: "if err := l.removeStrays(); err != nil { return err }",
 		test: "TestGarbageThatStaysIsInNobodysWay", in: "actors/broker",
 	},

@@ -30,12 +30,12 @@ func skip(name, file, statement string) switched {
 // simulated are the bugs that the simulation has to find.
 var simulated = []switched{
 	// Mends of faults that clusters have had, taken out.
-	never("lost-log", "actors/node/lifecycle/life.go", `lost != ""`),
-	skip("restored-backup", "actors/node/lifecycle/recall.go", "l.partWith(what, func(id *datadir.Identity) { id.Lost = what })"),
-	never("new-disk", "actors/node/lifecycle/succeed.go", "other.ID < s.ID()"),
+	never("lost-log", "actors/node/lifecycle/manager.go", `lost != ""`),
+	skip("restored-backup", "actors/node/lifecycle/stalecheck.go", "l.exitToRejoin(what, func(id *datadir.Identity) { id.Lost = what })"),
+	never("new-disk", "actors/node/lifecycle/replace.go", "other.ID < s.ID()"),
 	also("missing-checkpoint", "cluster/replica/corruption.go", "settled(rec, index) >= rec.Index"),
-	never("rot", "actors/node/integrity/keeper.go", "k.opts.ScrubInterval >= 0"),
-	before("drained-then-killed", "actors/node/lifecycle/present.go", "stored, err := l.Raft.Stored()", "return true, nil"),
+	never("rot", "actors/node/integrity/checker.go", "k.opts.ScrubInterval >= 0"),
+	before("drained-then-killed", "actors/node/lifecycle/replicastart.go", "stored, err := l.Raft.Stored()", "return true, nil"),
 	never("dead-node", "actors/control/controller/actor.go", "slices.ContainsFunc(a.image.Brokers(), a.isDoubtful)"),
 	also("clock-ahead", "actors/peers/wallclock/clock.go", "by <= int64(Tolerance)"),
 	also("clock-put-right", "actors/peers/wallclock/clock.go", "s.AheadMs > 0"),

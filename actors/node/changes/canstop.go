@@ -43,7 +43,7 @@ func (n *Runner) CanStop(ctx context.Context, q adminapi.StopQuery) (*adminapi.S
 	if q.Node == "" {
 		q.Node = n.Name
 	}
-	target, err := (&changing{image: image}).broker(q.Node)
+	target, err := (&change{image: image}).broker(q.Node)
 	if err != nil {
 		return nil, err
 	}

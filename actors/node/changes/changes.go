@@ -70,7 +70,7 @@ func (n *Runner) Step(ctx context.Context, c adminapi.Change) (*adminapi.Progres
 	if err != nil {
 		return nil, err
 	}
-	x := &changing{n: n, image: image, out: &adminapi.Progress{Steps: []string{}, Waiting: []string{}}}
+	x := &change{n: n, image: image, out: &adminapi.Progress{Steps: []string{}, Waiting: []string{}}}
 	switch c.Action {
 	case adminapi.ActionTransfer:
 		err = x.transferLeader(ctx, c.Shard, c.Node)
@@ -97,14 +97,14 @@ func (n *Runner) Step(ctx context.Context, c adminapi.Change) (*adminapi.Progres
 // Remove takes the next steps to remove a node that is away, by metadata that are present, and
 // returns them in words.
 func (n *Runner) Remove(ctx context.Context, image *metafsm.Image, name string) ([]string, error) {
-	x := &changing{n: n, image: image, out: &adminapi.Progress{}}
+	x := &change{n: n, image: image, out: &adminapi.Progress{}}
 	err := x.remove(ctx, name, false)
 	return x.out.Steps, err
 }
 
 // Prefer evens out who should lead the shards.
 func (n *Runner) Prefer(ctx context.Context, image *metafsm.Image) error {
-	x := &changing{n: n, image: image}
+	x := &change{n: n, image: image}
 	for _, p := range placement.EvenLeaders(image) {
 		if err := x.propose(ctx, &p.Command); err != nil {
 			return err
@@ -113,23 +113,23 @@ func (n *Runner) Prefer(ctx context.Context, image *metafsm.Image) error {
 	return nil
 }
 
-// changing is one request for a change under way.
-type changing struct {
+// change is one request for a change under way.
+type change struct {
 	n     *Runner
 	image *metafsm.Image
 	out   *adminapi.Progress
 }
 
-func (x *changing) step(format string, a ...any) {
+func (x *change) step(format string, a ...any) {
 	x.out.Steps = append(x.out.Steps, fmt.Sprintf(format, a...))
 }
 
-func (x *changing) wait(format string, a ...any) {
+func (x *change) wait(format string, a ...any) {
 	x.out.Waiting = append(x.out.Waiting, fmt.Sprintf(format, a...))
 }
 
 // called returns the brokers that people call so.
-func (x *changing) called(name string) (named []*metafsm.Broker) {
+func (x *change) called(name string) (named []*metafsm.Broker) {
 	for _, b := range x.image.Brokers() {
 		if name != "" && core.LabelOf(b) == name {
 			named = append(named, b)
@@ -139,7 +139,7 @@ func (x *changing) called(name string) (named []*metafsm.Broker) {
 }
 
 // broker finds a broker by id or name.
-func (x *changing) broker(node string) (*metafsm.Broker, error) {
+func (x *change) broker(node string) (*metafsm.Broker, error) {
 	if b := x.image.BrokerByName(node); b != nil {
 		return b, nil
 	}
@@ -160,7 +160,7 @@ func (x *changing) broker(node string) (*metafsm.Broker, error) {
 }
 
 // propose proposes a command and refuses what the machine refuses.
-func (x *changing) propose(ctx context.Context, cmd metafsm.Command) error {
+func (x *change) propose(ctx context.Context, cmd metafsm.Command) error {
 	res, err := x.n.Client().Propose(ctx, cmd)
 	switch {
 	case err != nil:
@@ -175,7 +175,7 @@ func (x *changing) propose(ctx context.Context, cmd metafsm.Command) error {
 
 // transferLeader hands a shard to a node and makes that its preferred leader:
 // leadership would return to the old one otherwise.
-func (x *changing) transferLeader(ctx context.Context, shardID uint64, node string) error {
+func (x *change) transferLeader(ctx context.Context, shardID uint64, node string) error {
 	s := x.image.Shard(shardID)
 	if s == nil {
 		return adminapi.Refuse("there is no shard %d", shardID)
@@ -211,14 +211,14 @@ func (x *changing) transferLeader(ctx context.Context, shardID uint64, node stri
 }
 
 // ask asks a shard's leader how far its replicas follow.
-func (x *changing) ask(ctx context.Context, shardID uint64) (progress.Shard, error) {
+func (x *change) ask(ctx context.Context, shardID uint64) (progress.Shard, error) {
 	ctx, cancel := x.n.Work.Within(ctx, core.AnswerTimeout)
 	defer cancel()
 	return x.n.Ask(ctx, shardID)
 }
 
 // lead has a replica lead its shard, and tells if it does now.
-func (x *changing) lead(ctx context.Context, s *metafsm.Shard, r metafsm.Replica) bool {
+func (x *change) lead(ctx context.Context, s *metafsm.Shard, r metafsm.Replica) bool {
 	if leader, err := x.n.LeaderOf(s.ID); err == nil && leader.ID == r.NodeID {
 		return true
 	}
@@ -233,7 +233,7 @@ func (x *changing) lead(ctx context.Context, s *metafsm.Shard, r metafsm.Replica
 }
 
 // drain takes leaders and replicas from a running node, which gets no others.
-func (x *changing) drain(ctx context.Context, node string) error {
+func (x *change) drain(ctx context.Context, node string) error {
 	n, err := x.broker(node)
 	if err != nil {
 		return err
@@ -254,12 +254,12 @@ func (x *changing) drain(ctx context.Context, node string) error {
 	if err != nil || !done {
 		return err
 	}
-	x.out.Done = x.giveMetadata(ctx, n)
+	x.out.Done = x.transferMetadata(ctx, n)
 	return nil
 }
 
 // undrain lets a node get leaders and replicas again.
-func (x *changing) undrain(ctx context.Context, node string) error {
+func (x *change) undrain(ctx context.Context, node string) error {
 	n, err := x.broker(node)
 	if err != nil {
 		return err
@@ -276,7 +276,7 @@ func (x *changing) undrain(ctx context.Context, node string) error {
 }
 
 // evacuate takes the next steps of an evacuation and tells if it is done.
-func (x *changing) evacuate(ctx context.Context, n *metafsm.Broker, metadata, replace bool) (done bool, err error) {
+func (x *change) evacuate(ctx context.Context, n *metafsm.Broker, metadata, replace bool) (done bool, err error) {
 	e := placement.Evacuate(x.image, n.ID, metadata, replace, x.n.Placement())
 	if e.Refused != "" {
 		return false, adminapi.Refuse("%s", e.Refused)
@@ -291,9 +291,9 @@ func (x *changing) evacuate(ctx context.Context, n *metafsm.Broker, metadata, re
 	return e.Done(), nil
 }
 
-// giveMetadata takes the leadership of the metadata from a node, and tells if it
+// transferMetadata takes the leadership of the metadata from a node, and tells if it
 // is elsewhere now.
-func (x *changing) giveMetadata(ctx context.Context, n *metafsm.Broker) bool {
+func (x *change) transferMetadata(ctx context.Context, n *metafsm.Broker) bool {
 	s := x.image.Shard(core.MetaShard)
 	if leader, err := x.n.LeaderOf(core.MetaShard); err == nil && leader.ID != n.ID {
 		return true
@@ -314,7 +314,7 @@ func (x *changing) giveMetadata(ctx context.Context, n *metafsm.Broker) bool {
 }
 
 // remove takes a node out of the cluster.
-func (x *changing) remove(ctx context.Context, node string, force bool) error {
+func (x *change) remove(ctx context.Context, node string, force bool) error {
 	n, err := x.broker(node)
 	if err != nil {
 		return x.removedAlready(node, err)
@@ -339,7 +339,7 @@ func (x *changing) remove(ctx context.Context, node string, force bool) error {
 }
 
 // removedAlready makes a repeated removal a success: ids are not given twice.
-func (x *changing) removedAlready(node string, unknown error) error {
+func (x *change) removedAlready(node string, unknown error) error {
 	id, err := strconv.ParseInt(node, 10, 32)
 	if err != nil || id < 1 || int32(id) >= x.image.NextBrokerID() {
 		return unknown
@@ -351,7 +351,7 @@ func (x *changing) removedAlready(node string, unknown error) error {
 
 // dismiss takes from a running node what others can take over, and has it stop.
 // Once it counts as away it is removed like any other.
-func (x *changing) dismiss(ctx context.Context, n *metafsm.Broker) error {
+func (x *change) dismiss(ctx context.Context, n *metafsm.Broker) error {
 	if n.ID == x.n.ID() {
 		return adminapi.Refuse("node %d cannot remove itself: ask another node", n.ID)
 	}

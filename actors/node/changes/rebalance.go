@@ -9,17 +9,17 @@ import (
 
 // rebalance evens out preferred leaders and transfers leadership to them. Then it spreads replicas
 // over racks and nodes, evens out bytes by moving partitions, and last spreads the metadata voters.
-func (x *changing) rebalance(ctx context.Context, dryRun bool) error {
-	if err := x.evenLeaders(ctx, dryRun); err != nil {
+func (x *change) rebalance(ctx context.Context, dryRun bool) error {
+	if err := x.balanceLeaders(ctx, dryRun); err != nil {
 		return err
 	}
 	if !x.out.Done && !dryRun {
 		return nil // the rest follows once leaders lead
 	}
-	even, err := x.evenReplicas(ctx, dryRun)
+	even, err := x.balanceReplicas(ctx, dryRun)
 	x.out.Done = x.out.Done && even
 	if err == nil && even {
-		err = x.evenPartitions(ctx, dryRun)
+		err = x.balancePartitions(ctx, dryRun)
 	}
 	if err != nil || !x.out.Done && !dryRun {
 		return err
@@ -27,12 +27,12 @@ func (x *changing) rebalance(ctx context.Context, dryRun bool) error {
 	return x.spreadVoters(ctx, dryRun)
 }
 
-// replacementsAtOnce is how many shards get another member at the same time.
-const replacementsAtOnce = 4
+// maxReplacements is how many shards get another member at the same time.
+const maxReplacements = 4
 
-// evenReplicas begins the next replacements, once those under way have ended, and
+// balanceReplicas begins the next replacements, once those under way have ended, and
 // tells if there are none.
-func (x *changing) evenReplicas(ctx context.Context, dryRun bool) (even bool, err error) {
+func (x *change) balanceReplicas(ctx context.Context, dryRun bool) (even bool, err error) {
 	settled := x.membersSettled()
 	if !settled && !dryRun {
 		return false, nil
@@ -47,7 +47,7 @@ func (x *changing) evenReplicas(ctx context.Context, dryRun bool) (even bool, er
 		}
 		return settled && len(plan) == 0, nil
 	}
-	for _, r := range plan[:min(len(plan), replacementsAtOnce)] {
+	for _, r := range plan[:min(len(plan), maxReplacements)] {
 		for _, cmd := range r.Commands {
 			if err := x.propose(ctx, cmd); err != nil {
 				return false, err
@@ -59,7 +59,7 @@ func (x *changing) evenReplicas(ctx context.Context, dryRun bool) (even bool, er
 }
 
 // membersSettled tells if no shard's members on live nodes change, and notes which do.
-func (x *changing) membersSettled() bool {
+func (x *change) membersSettled() bool {
 	settled := true
 	for _, s := range x.image.Shards() {
 		wanted := placement.WantedVoters(x.image, s, x.n.Placement())
@@ -81,12 +81,12 @@ func (x *changing) membersSettled() bool {
 	return settled
 }
 
-// movesAtOnce is how many partitions a rebalance has on their way. What serves only together goes
+// maxMoves is how many partitions a rebalance has on their way. What serves only together goes
 // together, however many they are.
-const movesAtOnce = 8
+const maxMoves = 8
 
-// evenPartitions begins the next moves, once those under way have ended.
-func (x *changing) evenPartitions(ctx context.Context, dryRun bool) error {
+// balancePartitions begins the next moves, once those under way have ended.
+func (x *change) balancePartitions(ctx context.Context, dryRun bool) error {
 	for _, m := range x.image.Moves() {
 		if t := x.image.TopicByID(m.Topic); t != nil {
 			x.wait("partition %d of %s moves from shard %d to shard %d", m.Index, t.Name, m.From, m.To)
@@ -109,7 +109,7 @@ func (x *changing) evenPartitions(ctx context.Context, dryRun bool) error {
 			x.step("%s", moves[i].String())
 			continue
 		}
-		if i >= movesAtOnce && !moves[i].Tied {
+		if i >= maxMoves && !moves[i].Tied {
 			break
 		}
 		if err := x.propose(ctx, &moves[i].Command); err != nil {
@@ -120,8 +120,8 @@ func (x *changing) evenPartitions(ctx context.Context, dryRun bool) error {
 	return nil
 }
 
-// evenLeaders makes preferred leaders even and lets them lead.
-func (x *changing) evenLeaders(ctx context.Context, dryRun bool) error {
+// balanceLeaders makes preferred leaders even and lets them lead.
+func (x *change) balanceLeaders(ctx context.Context, dryRun bool) error {
 	prefer := placement.EvenLeaders(x.image)
 	first := make(map[uint64]uint64) // preferred replica by shard, as it will be
 	for i := range prefer {

@@ -26,7 +26,7 @@ func CommonLevel(image *metafsm.Image) uint32 {
 // upgrade finalizes the highest level that all nodes support (R5). The metadata
 // rise by it at once; the leaders of the other shards follow. Nothing leads back:
 // an operator decides when, not the arrival of the last new program.
-func (x *changing) upgrade(ctx context.Context, dryRun bool) error {
+func (x *change) upgrade(ctx context.Context, dryRun bool) error {
 	from, to := x.image.Level(), CommonLevel(x.image)
 	var old []string
 	for _, b := range x.image.Brokers() {

@@ -17,7 +17,7 @@ const rackAwareLevel = 3
 // spreadVoters takes the vote in the metadata shard from a node whose rack has too many. Raft cannot
 // demote a voter, so the replica is removed, and the node restarts itself to get a non-voting one.
 // That happens to one node at a time, and only while every other replica is in sync.
-func (x *changing) spreadVoters(ctx context.Context, dryRun bool) error {
+func (x *change) spreadVoters(ctx context.Context, dryRun bool) error {
 	if placement.Racks(x.image) < placement.SafeRacks {
 		return nil
 	}
@@ -41,7 +41,7 @@ func (x *changing) spreadVoters(ctx context.Context, dryRun bool) error {
 		return nil
 	}
 	x.out.Done = false
-	r, _ := meta.Replica(x.leastNeeded(crowded))
+	r, _ := meta.Replica(x.pickRestart(crowded))
 	if !dryRun {
 		if err := x.propose(ctx, &metafsm.SetReplicaRole{Shard: meta.ID, ReplicaID: r.ReplicaID, Role: metafsm.Leaving}); err != nil {
 			return err
@@ -51,9 +51,9 @@ func (x *changing) spreadVoters(ctx context.Context, dryRun bool) error {
 	return nil
 }
 
-// leastNeeded picks the node to restart: not the one that serves this request, and if possible not
+// pickRestart picks the node to restart: not the one that serves this request, and if possible not
 // the leader of the metadata shard.
-func (x *changing) leastNeeded(nodes []int32) int32 {
+func (x *change) pickRestart(nodes []int32) int32 {
 	leader, err := x.n.LeaderOf(core.MetaShard)
 	best := nodes[0]
 	for _, n := range nodes[1:] {
@@ -66,7 +66,7 @@ func (x *changing) leastNeeded(nodes []int32) int32 {
 
 // votersUnsettled returns what the last change of voters still waits for or, if another one
 // follows, why no node may restart now. It returns "" if there is nothing.
-func (x *changing) votersUnsettled(known *core.Known, more bool) string {
+func (x *change) votersUnsettled(known *core.Known, more bool) string {
 	meta := x.image.Shard(core.MetaShard)
 	for _, b := range x.image.Brokers() {
 		r, member := meta.Replica(b.ID)

@@ -14,12 +14,12 @@ import (
 // SetDelay notes how long what this node leads has to wait for it, and tells the others.
 func (n *Node) SetDelay(d time.Duration) {
 	n.delay.Store(int64(d))
-	n.TellCondition()
+	n.PublishCondition()
 }
 
-// TellCondition tells the other nodes how this one gets on. It may be called at any time,
+// PublishCondition tells the other nodes how this one gets on. It may be called at any time,
 // from any goroutine.
-func (n *Node) TellCondition() {
+func (n *Node) PublishCondition() {
 	image := n.Image.Load()
 	if !n.Ready.Load() || image == nil {
 		return
@@ -35,8 +35,8 @@ func (n *Node) TellCondition() {
 	n.Leaders.SetCondition(n.ID(), leaders.Condition{Delay: time.Duration(n.delay.Load()), Unreached: unreached}, nodes, n.Work.Now())
 }
 
-// TellMeta tells the other nodes if this one leads the metadata.
-func (n *Node) TellMeta() {
+// PublishMetaLeader tells the other nodes if this one leads the metadata.
+func (n *Node) PublishMetaLeader() {
 	term := uint64(0)
 	if info := n.Raft.Leader(MetaShard, n.MetaReplica()); info.IsLocal() {
 		term = info.Term

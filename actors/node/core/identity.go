@@ -32,8 +32,8 @@ type Identity struct {
 	id    atomic.Int32
 }
 
-// TakePlace has the node be what its data directory says.
-func (i *Identity) TakePlace(id *datadir.Identity) {
+// SetMembership has the node be what its data directory says.
+func (i *Identity) SetMembership(id *datadir.Identity) {
 	i.id.Store(id.NodeID)
 	i.Place.Store(id.Place())
 }
@@ -52,8 +52,8 @@ func (i *Identity) ClusterID() string {
 // MetaReplica returns the id of its replica of the metadata. It is in a cluster.
 func (i *Identity) MetaReplica() uint64 { return i.Place.Load().MetaReplica }
 
-// Called returns what people call this node.
-func (i *Identity) Called() string { return cmp.Or(i.Label, HostPort(i.Listeners[0])) }
+// DisplayName returns what people call this node.
+func (i *Identity) DisplayName() string { return cmp.Or(i.Label, HostPort(i.Listeners[0])) }
 
 // People call a node by the name that they have given it, or by the address of its first
 // listener. The logical name in Raft's memberships is another thing: it belongs to the data
@@ -70,8 +70,8 @@ func LabelOf(n *metafsm.Broker) string {
 // HostPort returns a listener's address.
 func HostPort(l metafsm.Listener) string { return net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))) }
 
-// WithoutThem says how to go on after the loss of a majority, as the end of a sentence.
-func (i *Identity) WithoutThem(dataDir string) string {
+// RecoveryAdvice says how to go on after the loss of a majority, as the end of a sentence.
+func (i *Identity) RecoveryAdvice(dataDir string) string {
 	return fmt.Sprintf("only if that can never be, stop node %d, run %s and start it again: what others had acknowledged and this node never got is lost",
 		i.ID(), recoverCommand(dataDir))
 }

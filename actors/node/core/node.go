@@ -66,7 +66,7 @@ func (n *Node) Open(dir datadir.Options) (err error) {
 	}
 	id := n.Dir.Identity()
 	n.Name, n.BootEpoch = id.Name, id.Boots
-	n.TakePlace(&id)
+	n.SetMembership(&id)
 	n.Clock = n.newClock()
 	return nil
 }

@@ -21,17 +21,17 @@ func TestShardWithoutSizesIsFound(t *testing.T) {
 	for _, id := range []uint64{2, 3} {
 		apply(&metafsm.CreateShard{ID: id, ShardKind: metafsm.Data, Nodes: []int32{1}})
 	}
-	_, found := untold(m.Image(), nil)
+	_, found := shardWithoutSize(m.Image(), nil)
 	require.False(t, found, "there are no partitions")
 	apply(&metafsm.CreateTopic{Name: "t", ID: metafsm.TopicID{1}, Factor: 1, Shards: []uint64{2, 3}})
 
 	topic := m.Image().SortedTopics()[0]
 	sizes := map[uint64]int64{topic.Partitions[0].ID: 7}
-	shard, found := untold(m.Image(), sizes)
+	shard, found := shardWithoutSize(m.Image(), sizes)
 	require.True(t, found)
 	require.EqualValues(t, 3, shard)
 	sizes[topic.Partitions[1].ID] = damagedSize
-	_, found = untold(m.Image(), sizes)
+	_, found = shardWithoutSize(m.Image(), sizes)
 	require.False(t, found, "a damaged partition is told of, too")
 }
 

@@ -58,15 +58,15 @@ func (n *Replication) Sizes(ctx context.Context, image *metafsm.Image) (map[uint
 		}
 		maps.Copy(all, resp.Sizes)
 	}
-	if shard, ok := untold(image, all); ok {
+	if shard, ok := shardWithoutSize(image, all); ok {
 		return nil, fmt.Errorf("shard %d: its leader has yet to tell the sizes of its partitions", shard)
 	}
 	maps.DeleteFunc(all, func(_ uint64, bytes int64) bool { return bytes == damagedSize })
 	return all, nil
 }
 
-// untold returns a shard that has a partition without a size.
-func untold(image *metafsm.Image, sizes map[uint64]int64) (shard uint64, ok bool) {
+// shardWithoutSize returns a shard that has a partition without a size.
+func shardWithoutSize(image *metafsm.Image, sizes map[uint64]int64) (shard uint64, ok bool) {
 	for _, t := range image.SortedTopics() {
 		for _, p := range t.Partitions {
 			if _, told := sizes[p.ID]; !told {

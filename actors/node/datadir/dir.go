@@ -79,7 +79,7 @@ func Open(opts Options) (*Dir, error) {
 		return nil, &Error{opts.Path, err}
 	}
 	d := &Dir{Options: opts, lock: lock}
-	if err = d.loadIdentity(); err == nil || d.goesOnWithout(err) {
+	if err = d.loadIdentity(); err == nil || d.toleratesFull(err) {
 		err = d.removeLeft()
 	}
 	if err != nil {
@@ -157,7 +157,7 @@ func (d *Dir) removeLeft() error {
 	if err := d.FS.SyncDir(d.Path); err != nil {
 		return err
 	}
-	return d.Keep(func(id *Identity) { id.Left = "" })
+	return d.Update(func(id *Identity) { id.Left = "" })
 }
 
 // empty removes what is in a directory, which may be a volume of its own.

@@ -171,8 +171,8 @@ func (d *Dir) Identity() Identity {
 	return d.id
 }
 
-// Keep changes node.json durably.
-func (d *Dir) Keep(change func(id *Identity)) error {
+// Update changes node.json durably.
+func (d *Dir) Update(change func(id *Identity)) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	id := d.id
@@ -188,16 +188,16 @@ func (d *Dir) Keep(change func(id *Identity)) error {
 // what it has stored. It takes a new name, so that a name is in one cluster for ever: others
 // rely on that, however old their news are.
 func (d *Dir) Leave(former *Former) error {
-	return d.Keep(func(id *Identity) {
+	return d.Update(func(id *Identity) {
 		left := id.ClusterID
 		*id = d.newIdentity()
 		id.Left, id.Former = left, former
 	})
 }
 
-// goesOnWithout tells if node.json could not be replaced for lack of room, and the node can do
+// toleratesFull tells if node.json could not be replaced for lack of room, and the node can do
 // with the one that is there.
-func (d *Dir) goesOnWithout(err error) bool {
+func (d *Dir) toleratesFull(err error) bool {
 	if !vfs.IsFull(err) || d.Identity().ClusterID == "" {
 		return false
 	}

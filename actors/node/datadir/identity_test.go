@@ -26,7 +26,7 @@ func TestStartThatWasNotNoted(t *testing.T) {
 			require.NoError(t, err)
 			return d
 		}
-		require.NoError(t, start(false).Keep(func(id *Identity) { id.ClusterID, id.MetaReplica = "c", 1 }))
+		require.NoError(t, start(false).Update(func(id *Identity) { id.ClusterID, id.MetaReplica = "c", 1 }))
 		last := start(false).Identity().Boots
 		for i, full := range []bool{true, true, false, true, false, false} {
 			if now = time.Unix(1000, 0); full {

@@ -50,7 +50,7 @@ type sumsResponse struct {
 // sums answers with a checksum over the batches whose base offsets lie in the
 // range, or as many of them as were asked for. It reads like a consumer: a batch
 // whose CRC is wrong is a problem.
-func (k *Keeper) sums(req *sumsRequest) (*sumsResponse, error) {
+func (k *Checker) sums(req *sumsRequest) (*sumsResponse, error) {
 	l := k.logOf(repair.Target{Shard: req.Shard, Partition: req.Partition})
 	if l == nil {
 		return nil, errors.New("it does not have the partition")
@@ -109,7 +109,7 @@ func sumInto(resp *sumsResponse, v *partlog.View, req *sumsRequest) error {
 }
 
 // Topics lists the topics with their numbers of partitions.
-func (k *Keeper) Topics(context.Context) ([]adminapi.Topic, error) {
+func (k *Checker) Topics(context.Context) ([]adminapi.Topic, error) {
 	image, err := k.Served()
 	if err != nil {
 		return nil, err
@@ -124,7 +124,7 @@ func (k *Keeper) Topics(context.Context) ([]adminapi.Topic, error) {
 
 // Compare compares what the replicas of a partition hold, up to the smallest end
 // that is applied on all of them.
-func (k *Keeper) Compare(ctx context.Context, q adminapi.CompareQuery) (*adminapi.Comparison, error) {
+func (k *Checker) Compare(ctx context.Context, q adminapi.CompareQuery) (*adminapi.Comparison, error) {
 	image, err := k.Served()
 	if err != nil {
 		return nil, err
@@ -137,7 +137,7 @@ func (k *Keeper) Compare(ctx context.Context, q adminapi.CompareQuery) (*adminap
 	if s == nil {
 		return nil, errors.New("the partition has no shard yet")
 	}
-	c := &comparing{ask: k.askSums, all: k.Each, shard: s.ID, partition: t.Partitions[q.Partition].ID, out: &adminapi.Comparison{
+	c := &comparison{ask: k.askSums, all: k.Each, shard: s.ID, partition: t.Partitions[q.Partition].ID, out: &adminapi.Comparison{
 		Topic: t.Name, Partition: q.Partition, Replicas: []adminapi.ComparedReplica{}, Differences: []adminapi.Difference{},
 	}}
 	var nodes []*metafsm.Broker
@@ -156,8 +156,8 @@ func (k *Keeper) Compare(ctx context.Context, q adminapi.CompareQuery) (*adminap
 	return c.out, ctx.Err()
 }
 
-// askSums has a node, which may be this one, answer with [Keeper.sums].
-func (k *Keeper) askSums(ctx context.Context, n *metafsm.Broker, req sumsRequest) (*sumsResponse, error) {
+// askSums has a node, which may be this one, answer with [Checker.sums].
+func (k *Checker) askSums(ctx context.Context, n *metafsm.Broker, req sumsRequest) (*sumsResponse, error) {
 	if n.ID == k.ID() {
 		return k.sums(&req)
 	}
@@ -165,8 +165,8 @@ func (k *Keeper) askSums(ctx context.Context, n *metafsm.Broker, req sumsRequest
 	return resp, k.CallWithin(ctx, core.CallTimeout, n.Name, methodSums, &req, resp)
 }
 
-// comparing is one request for a comparison.
-type comparing struct {
+// comparison is one request for a comparison.
+type comparison struct {
 	ask       func(context.Context, *metafsm.Broker, sumsRequest) (*sumsResponse, error)
 	all       func(name string, count int, do func(i int)) // at the same time
 	shard     uint64
@@ -176,7 +176,7 @@ type comparing struct {
 }
 
 // each asks all nodes given at the same time.
-func (c *comparing) each(ctx context.Context, nodes []*metafsm.Broker, req sumsRequest) ([]*sumsResponse, []error) {
+func (c *comparison) each(ctx context.Context, nodes []*metafsm.Broker, req sumsRequest) ([]*sumsResponse, []error) {
 	req.Shard, req.Partition = c.shard, c.partition
 	resps, errs := make([]*sumsResponse, len(nodes)), make([]error, len(nodes))
 	c.all("compare", len(nodes), func(i int) { resps[i], errs[i] = c.ask(ctx, nodes[i], req) })
@@ -185,7 +185,7 @@ func (c *comparing) each(ctx context.Context, nodes []*metafsm.Broker, req sumsR
 
 // bounds finds out who takes part and what can be compared. Below the clean end
 // of any replica the others may have records that it has compacted away.
-func (c *comparing) bounds(ctx context.Context, q adminapi.CompareQuery, nodes []*metafsm.Broker) {
+func (c *comparison) bounds(ctx context.Context, q adminapi.CompareQuery, nodes []*metafsm.Broker) {
 	resps, errs := c.each(ctx, nodes, sumsRequest{})
 	from, end := q.From, int64(-1)
 	for i, n := range nodes {
@@ -213,7 +213,7 @@ func (c *comparing) bounds(ctx context.Context, q adminapi.CompareQuery, nodes [
 }
 
 // step compares the next run of offsets; false if nobody can say where it ends.
-func (c *comparing) step(ctx context.Context) bool {
+func (c *comparison) step(ctx context.Context) bool {
 	next, problems := int64(-1), make(map[int32]string)
 	for _, n := range c.nodes {
 		resps, errs := c.each(ctx, []*metafsm.Broker{n}, sumsRequest{From: c.out.To, To: c.out.End, Bytes: sumBytes})

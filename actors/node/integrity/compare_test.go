@@ -65,7 +65,7 @@ func TestFilledFromACompactedReplicaIsNoDifference(t *testing.T) {
 		"another damaged": {replicaOf(t, filler, thin, threeRecords(t, "c")), []*metafsm.Broker{{ID: 1}, {ID: 2}, {ID: 3}}, []adminapi.Difference{damage}},
 	} {
 		views := map[int32]*partlog.View{1: whole, 2: c.filled, 3: whole}
-		compared := &comparing{
+		compared := &comparison{
 			all: func(_ string, count int, do func(int)) {
 				for i := range count {
 					do(i)

@@ -36,7 +36,7 @@ type divergedRequest struct {
 }
 
 // diverged returns the shards whose replica here has another state than most.
-func (k *Keeper) diverged() []uint64 {
+func (k *Checker) diverged() []uint64 {
 	var out []uint64
 	for _, d := range k.Shards.AllData() {
 		if d.Diverged() {
@@ -48,7 +48,7 @@ func (k *Keeper) diverged() []uint64 {
 
 // compareDigests compares the states of a shard's replicas and has those taken
 // offline that differ from the majority. Who cannot be asked is left out.
-func (k *Keeper) compareDigests(ctx context.Context, shardID uint64) error {
+func (k *Checker) compareDigests(ctx context.Context, shardID uint64) error {
 	s := k.Image.Load().Shard(shardID)
 	if s == nil || s.Kind == metafsm.Meta {
 		return nil
@@ -78,7 +78,7 @@ func (k *Keeper) compareDigests(ctx context.Context, shardID uint64) error {
 			if m == r.ReplicaID {
 				k.Logger.Error().Uint64("shard", shardID).Int32("node", r.NodeID).Uint64("index", v.Index).
 					Msg("the replica of a shard on this node has another state than a majority of the others: it is taken offline")
-				errs = append(errs, k.accuse(ctx, r.NodeID, &divergedRequest{Shard: shardID, Replica: m, Index: v.Index, Digest: v.Digest}))
+				errs = append(errs, k.notifyDiverged(ctx, r.NodeID, &divergedRequest{Shard: shardID, Replica: m, Index: v.Index, Digest: v.Digest}))
 			}
 		}
 	}
@@ -89,7 +89,7 @@ func (k *Keeper) compareDigests(ctx context.Context, shardID uint64) error {
 	return errors.Join(errs...)
 }
 
-func (k *Keeper) askDigests(ctx context.Context, shardID uint64, nodeID int32) (*digestsResponse, error) {
+func (k *Checker) askDigests(ctx context.Context, shardID uint64, nodeID int32) (*digestsResponse, error) {
 	if nodeID == k.ID() {
 		return k.ownDigests(&digestsRequest{Shard: shardID})
 	}
@@ -101,7 +101,7 @@ func (k *Keeper) askDigests(ctx context.Context, shardID uint64, nodeID int32) (
 	return resp, k.CallWithin(ctx, core.CallTimeout, node.Name, methodDigests, &digestsRequest{Shard: shardID}, resp)
 }
 
-func (k *Keeper) ownDigests(req *digestsRequest) (*digestsResponse, error) {
+func (k *Checker) ownDigests(req *digestsRequest) (*digestsResponse, error) {
 	d := k.Shards.Replica(req.Shard)
 	if d == nil {
 		return nil, fmt.Errorf("it has no replica of shard %d", req.Shard)
@@ -109,9 +109,9 @@ func (k *Keeper) ownDigests(req *digestsRequest) (*digestsResponse, error) {
 	return &digestsResponse{Replica: d.ReplicaID(), Digests: d.Digests()}, nil
 }
 
-func (k *Keeper) accuse(ctx context.Context, nodeID int32, req *divergedRequest) error {
+func (k *Checker) notifyDiverged(ctx context.Context, nodeID int32, req *divergedRequest) error {
 	if nodeID == k.ID() {
-		return k.accused(req)
+		return k.markDiverged(req)
 	}
 	node := k.Image.Load().Broker(nodeID)
 	if node == nil {
@@ -120,9 +120,9 @@ func (k *Keeper) accuse(ctx context.Context, nodeID int32, req *divergedRequest)
 	return k.CallWithin(ctx, core.CallTimeout, node.Name, methodDiverged, req, nil)
 }
 
-// accused takes a replica of this node offline if it does have another digest
+// markDiverged takes a replica of this node offline if it does have another digest
 // than it is told.
-func (k *Keeper) accused(req *divergedRequest) error {
+func (k *Checker) markDiverged(req *divergedRequest) error {
 	d := k.Shards.Replica(req.Shard)
 	if d == nil || d.ReplicaID() != req.Replica || d.Diverged() {
 		return nil

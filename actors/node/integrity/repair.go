@@ -39,7 +39,7 @@ type recordsResponse struct {
 }
 
 // hosted returns the partitions of which this node has replicas.
-func (k *Keeper) hosted() []repair.Target {
+func (k *Checker) hosted() []repair.Target {
 	var out []repair.Target
 	image := k.Image.Load()
 	for _, d := range k.Shards.AllData() {
@@ -52,15 +52,15 @@ func (k *Keeper) hosted() []repair.Target {
 	return out
 }
 
-func (k *Keeper) logOf(t repair.Target) *partlog.Log {
+func (k *Checker) logOf(t repair.Target) *partlog.Log {
 	if d := k.Shards.Replica(t.Shard); d != nil {
 		return d.Log(t.Partition)
 	}
 	return nil
 }
 
-// mend rebuilds a damaged partition from the other replicas of its shard.
-func (k *Keeper) mend(ctx context.Context, t repair.Target) error {
+// repairPartition rebuilds a damaged partition from the other replicas of its shard.
+func (k *Checker) repairPartition(ctx context.Context, t repair.Target) error {
 	l := k.logOf(t)
 	s := k.Image.Load().Shard(t.Shard)
 	if l == nil || s == nil {
@@ -86,7 +86,7 @@ func (k *Keeper) mend(ctx context.Context, t repair.Target) error {
 }
 
 // peersFor returns the replicas on other nodes that can serve a partition.
-func (k *Keeper) peersFor(s *metafsm.Shard, t repair.Target) []repair.Peer {
+func (k *Checker) peersFor(s *metafsm.Shard, t repair.Target) []repair.Peer {
 	var peers []repair.Peer
 	for _, r := range s.Replicas {
 		node := k.Image.Load().Broker(r.NodeID)
@@ -107,9 +107,9 @@ func (k *Keeper) peersFor(s *metafsm.Shard, t repair.Target) []repair.Peer {
 
 // records answers another replica that asks for committed batches. Its own state
 // must be beyond what is asked for, or it could take an end for a gap.
-func (k *Keeper) records(req *recordsRequest) (*recordsResponse, error) {
+func (k *Checker) records(req *recordsRequest) (*recordsResponse, error) {
 	d := k.Shards.Replica(req.Shard)
-	l, err := k.soundLog(d, req.Partition)
+	l, err := k.intactLog(d, req.Partition)
 	if err != nil {
 		return nil, err
 	}
@@ -130,8 +130,8 @@ func (k *Keeper) records(req *recordsRequest) (*recordsResponse, error) {
 	return &recordsResponse{Batches: c.Batches, Next: c.Next, Origin: c.Origin}, nil
 }
 
-// soundLog returns the log of a partition that a local replica, which may be nil, can serve.
-func (k *Keeper) soundLog(d *replica.Data, partition uint64) (*partlog.Log, error) {
+// intactLog returns the log of a partition that a local replica, which may be nil, can serve.
+func (k *Checker) intactLog(d *replica.Data, partition uint64) (*partlog.Log, error) {
 	var l *partlog.Log
 	if d != nil {
 		l = d.Log(partition)
@@ -152,7 +152,7 @@ func (k *Keeper) soundLog(d *replica.Data, partition uint64) (*partlog.Log, erro
 const scrubCost = 64 << 10
 
 // verify reads the files of a partition.
-func (k *Keeper) verify(ctx context.Context, t repair.Target) (partlog.Verified, error) {
+func (k *Checker) verify(ctx context.Context, t repair.Target) (partlog.Verified, error) {
 	l := k.logOf(t)
 	if l == nil || l.Damage() != nil {
 		return partlog.Verified{}, partlog.ErrDropped // or known already

@@ -12,7 +12,7 @@ import (
 
 // recoverPending recovers the shards that the operator has asked for. No replica
 // of theirs runs here. What it has begun, the next start completes.
-func (l *Life) recoverPending(ctx context.Context) error {
+func (l *Manager) recoverPending(ctx context.Context) error {
 	for _, p := range l.pending {
 		to, err := l.claim(ctx, p)
 		if err != nil {
@@ -24,7 +24,7 @@ func (l *Life) recoverPending(ctx context.Context) error {
 		var failed error
 		done := make(chan struct{})
 		l.Work.Go("recover", func() { // a storage failure ends the node, and not this call
-			failed = l.Log.Rescue(ctx, l.Host.DataOptions(p.Shard, p.Replica, deaf{}), replica.Rescue{Node: l.Name, From: p.Replica, To: to})
+			failed = l.Log.Rescue(ctx, l.Host.DataOptions(p.Shard, p.Replica, discardSink{}), replica.Rescue{Node: l.Name, From: p.Replica, To: to})
 			close(done)
 		})
 		if l.Work.Await(ctx, done) != nil {
@@ -45,10 +45,10 @@ func (l *Life) recoverPending(ctx context.Context) error {
 
 // claim has the metadata give a shard to this node and returns the new replica
 // id, or 0 if the shard is no more, or goes on elsewhere.
-func (l *Life) claim(ctx context.Context, p datadir.PendingReplica) (uint64, error) {
+func (l *Manager) claim(ctx context.Context, p datadir.PendingReplica) (uint64, error) {
 	cmd := &metafsm.RecoverShard{Shard: p.Shard, Nodes: []int32{l.ID()}, Raise: metafsm.RecoverRaise, From: p.Replica}
 	if s := l.Image.Load().Shard(p.Shard); s != nil && !s.Forgotten(p.Replica) {
-		res, err := l.insist(ctx, cmd)
+		res, err := l.proposeUntilApplied(ctx, cmd)
 		if err == nil {
 			return res.ReplicaID, nil
 		}
@@ -65,9 +65,9 @@ func (l *Life) claim(ctx context.Context, p datadir.PendingReplica) (uint64, err
 	return 0, nil
 }
 
-// deaf hears nothing of what is applied.
-type deaf struct{}
+// discardSink hears nothing of what is applied.
+type discardSink struct{}
 
-func (deaf) Applied(uint64, *shardfsm.Result) {}
-func (deaf) Flush()                           {}
-func (deaf) Restored([]uint64)                {}
+func (discardSink) Applied(uint64, *shardfsm.Result) {}
+func (discardSink) Flush()                           {}
+func (discardSink) Restored([]uint64)                {}

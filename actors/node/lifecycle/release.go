@@ -15,12 +15,12 @@ import (
 	"chronik/wal/vfs"
 )
 
-// GiveAwayLeaders hands the leadership of this node's shards to others.
-func (l *Life) GiveAwayLeaders(ctx context.Context) error {
-	if l.recall.over.Load() { // its Raft speaks to nobody any more
+// TransferLeaders hands the leadership of this node's shards to others.
+func (l *Manager) TransferLeaders(ctx context.Context) error {
+	if l.stale.over.Load() { // its Raft speaks to nobody any more
 		return nil
 	}
-	if l.Host.GiveAwayLeaders(ctx) != nil {
+	if l.Host.TransferLeaders(ctx) != nil {
 		l.Logger.Info().Msg("not all shards could be handed to other nodes in time: they elect new leaders")
 	}
 	return nil
@@ -50,11 +50,11 @@ const (
 	releasePause = 20 * time.Millisecond
 )
 
-// GiveUpVotes has the other one of two nodes go on alone. If that is not there, or stops as
+// ReleaseVotes has the other one of two nodes go on alone. If that is not there, or stops as
 // well, everything stays as it is: both will be needed.
-func (l *Life) GiveUpVotes(ctx context.Context) error {
+func (l *Manager) ReleaseVotes(ctx context.Context) error {
 	image := l.Image.Load()
-	if l.Failed() || l.recall.over.Load() || image == nil || !placement.Releases(image) {
+	if l.Failed() || l.stale.over.Load() || image == nil || !placement.Releases(image) {
 		return nil
 	}
 	at := slices.IndexFunc(image.Brokers(), func(n *metafsm.Broker) bool { return n.ID != l.ID() })
@@ -75,19 +75,19 @@ func (l *Life) GiveUpVotes(ctx context.Context) error {
 			return nil
 		case len(resp.Votes) == 0:
 			l.Logger.Info().Msgf("node %d goes on alone", other.ID)
-			err := l.Dir.Keep(func(id *datadir.Identity) { id.Released = true })
+			err := l.Dir.Update(func(id *datadir.Identity) { id.Released = true })
 			if err != nil && !vfs.IsFull(err) {
 				return err
 			}
 			return nil
 		}
-		l.handOver(ctx, image, resp.Votes, other.ID)
+		l.transferShards(ctx, image, resp.Votes, other.ID)
 		_ = l.Pause(ctx, releasePause) // the next call ends with ctx
 	}
 }
 
-// handOver gives away what this node leads of some shards, or leads again.
-func (l *Life) handOver(ctx context.Context, image *metafsm.Image, shards []uint64, to int32) {
+// transferShards gives away what this node leads of some shards, or leads again.
+func (l *Manager) transferShards(ctx context.Context, image *metafsm.Image, shards []uint64, to int32) {
 	for _, id := range shards {
 		s := image.Shard(id)
 		if leader, err := l.LeaderOf(id); s == nil || err != nil || leader.ID != l.ID() {
@@ -101,7 +101,7 @@ func (l *Life) handOver(ctx context.Context, image *metafsm.Image, shards []uint
 
 // release answers a node that is about to stop. The actor that keeps memberships does the
 // work where this node leads.
-func (l *Life) release(req *releaseRequest) (*releaseResponse, error) {
+func (l *Manager) release(req *releaseRequest) (*releaseResponse, error) {
 	resp := &releaseResponse{}
 	image := l.Image.Load()
 	n := image.Broker(req.Node)
@@ -126,7 +126,7 @@ type parting struct {
 
 // IsParting asks gossip, which meets the next process of a node before that takes part in Raft. If
 // the stop came too early for the votes, the shards have a leader again only by that.
-func (l *Life) IsParting(node int32) bool {
+func (l *Manager) IsParting(node int32) bool {
 	p, n := l.parting.Load(), l.Image.Load().Broker(node)
 	if p == nil || p.node != node || n == nil {
 		return false

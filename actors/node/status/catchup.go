@@ -21,7 +21,7 @@ const (
 
 // startCatchUp makes the node not ready until it has caught up. The job ends then, so later
 // failures of other nodes do not affect the result. It does nothing if the job is running.
-func (x *Examiner) startCatchUp() {
+func (x *Monitor) startCatchUp() {
 	if len(x.Image.Load().Brokers()) == 1 {
 		return // there is no node to catch up with
 	}
@@ -47,7 +47,7 @@ func (x *Examiner) startCatchUp() {
 
 // checkCatchUp returns why the node does not yet count fully in the quorums of its shards, empty
 // if it does.
-func (x *Examiner) checkCatchUp(ctx context.Context) []string {
+func (x *Monitor) checkCatchUp(ctx context.Context) []string {
 	image, err := x.PresentImage(ctx)
 	if err != nil {
 		return []string{"the metadata shard has no leader, or its replica on this node is behind; 'chronik doctor check' shows which"}
@@ -73,7 +73,7 @@ func (x *Examiner) checkCatchUp(ctx context.Context) []string {
 }
 
 // takingOver describes the state of the replacement of the node's previous incarnation.
-func (x *Examiner) takingOver(ctx context.Context, image *metafsm.Image, old *metafsm.Broker) string {
+func (x *Monitor) takingOver(ctx context.Context, image *metafsm.Image, old *metafsm.Broker) string {
 	reason := fmt.Sprintf("this node is still taking over the replicas of its previous incarnation, node %d", old.ID)
 	known, _ := x.GatherProgress(ctx, image)
 	if waiting, refused := known.Without(image, old.ID); waiting+refused != "" {
@@ -108,7 +108,7 @@ func duties(image *metafsm.Image, node int32, p placement.Params) (joining, voti
 // withQuorum drops the data and coordination shards that have lost their quorum. No replica can
 // catch up in them, and they must not keep the node from serving the others. Raft's local
 // membership and the metadata can each be outdated, so a shard that has a leader always stays.
-func (x *Examiner) withQuorum(ctx context.Context, image *metafsm.Image, shards []uint64) []uint64 {
+func (x *Monitor) withQuorum(ctx context.Context, image *metafsm.Image, shards []uint64) []uint64 {
 	doubtful := func(id uint64) bool {
 		s := image.Shard(id)
 		return id != core.MetaShard && (!x.HasMajority(image, s) || !mostVotersLive(image, s))
@@ -141,7 +141,7 @@ func mostVotersLive(image *metafsm.Image, s *metafsm.Shard) bool {
 // behind returns the shards whose local replica has not applied everything that was committed
 // before the call, or does not know yet that it votes. The leader's in-sync flag is not enough: it
 // allows a lag of [raft.LevelWithin] entries, which can be hundreds of megabytes or a snapshot.
-func (x *Examiner) behind(ctx context.Context, image *metafsm.Image, shards []uint64) (behind []uint64) {
+func (x *Monitor) behind(ctx context.Context, image *metafsm.Image, shards []uint64) (behind []uint64) {
 	ctx, cancel := x.Work.Within(ctx, readIndexTimeout)
 	defer cancel()
 	current := make([]bool, len(shards))

@@ -15,19 +15,19 @@ import (
 )
 
 // Diagnosis answers who asks what is wrong.
-func (x *Examiner) Diagnosis() (*adminapi.Diagnosis, error) {
+func (x *Monitor) Diagnosis() (*adminapi.Diagnosis, error) {
 	last := x.last.Load()
 	switch {
 	case last == nil || !x.Ready.Load():
 		return nil, errors.New(cmp.Or(x.Status(), "the node is starting or stopping"))
-	case x.Since(last.at) > examineLimit:
+	case x.Since(last.at) > checkLimit:
 		return nil, fmt.Errorf("the node does not get on with examining itself since %s: restart it", last.at.Format(time.TimeOnly))
 	}
 	image := x.Image.Load()
 	d := &adminapi.Diagnosis{Node: x.ID(), Name: x.Name, Peers: x.peers(image), Findings: []adminapi.Finding{}}
 	for _, f := range last.findings {
 		f.Nodes = []int32{d.Node}
-		x.addHurt(image, &f)
+		x.addAffected(image, &f)
 		if f.Kind == adminapi.KindStuckActor {
 			f.Actor = x.actorState(f.Subject)
 		}
@@ -37,7 +37,7 @@ func (x *Examiner) Diagnosis() (*adminapi.Diagnosis, error) {
 }
 
 // peers returns the other nodes.
-func (x *Examiner) peers(image *metafsm.Image) []adminapi.Peer {
+func (x *Monitor) peers(image *metafsm.Image) []adminapi.Peer {
 	out, view := []adminapi.Peer{}, x.Peers.View()
 	for _, broker := range image.Brokers() {
 		if broker.ID == x.ID() {
@@ -49,9 +49,9 @@ func (x *Examiner) peers(image *metafsm.Image) []adminapi.Peer {
 	return out
 }
 
-// addHurt names the topics of a finding's shard, and the groups that have their
+// addAffected names the topics of a finding's shard, and the groups that have their
 // coordinator in what it names.
-func (x *Examiner) addHurt(image *metafsm.Image, f *adminapi.Finding) {
+func (x *Monitor) addAffected(image *metafsm.Image, f *adminapi.Finding) {
 	f.Topics, f.Groups = slices.Clone(f.Topics), slices.Clone(f.Groups)
 	if shards := slices.DeleteFunc(append([]uint64{f.Shard}, f.Shards...), func(id uint64) bool { return image.Shard(id) == nil }); len(shards) > 0 {
 		f.Topics = topicsOf(image, shards)
@@ -68,7 +68,7 @@ func (x *Examiner) addHurt(image *metafsm.Image, f *adminapi.Finding) {
 		}
 		x.mu.Unlock()
 	}
-	f.Topics, f.Groups = f.Topics[:min(len(f.Topics), hurtMax)], f.Groups[:min(len(f.Groups), hurtMax)]
+	f.Topics, f.Groups = f.Topics[:min(len(f.Topics), maxAffected)], f.Groups[:min(len(f.Groups), maxAffected)]
 	if f.Topics == nil {
 		f.Topics = []adminapi.TopicPartitions{}
 	}
@@ -96,7 +96,7 @@ func topicsOf(image *metafsm.Image, shards []uint64) []adminapi.TopicPartitions 
 }
 
 // actorState looks into an actor, if it still does not get on.
-func (x *Examiner) actorState(name string) *adminapi.ActorState {
+func (x *Monitor) actorState(name string) *adminapi.ActorState {
 	for _, a := range x.System.Backlogs(doctor.HotAfter) {
 		if a.Ref.Name() != name {
 			continue

@@ -12,9 +12,9 @@ import (
 )
 
 // facts looks at the node. Nothing in it waits for an actor or another node.
-func (x *Examiner) facts() *doctor.Facts {
+func (x *Monitor) facts() *doctor.Facts {
 	f := &doctor.Facts{
-		Now: x.Work.Now(), Disk: x.diskFacts(), Groups: x.groupFacts(), Unready: x.unready(), Node: x.ID(), WithoutThem: x.WithoutThem(x.Dir.Path),
+		Now: x.Work.Now(), Disk: x.diskFacts(), Groups: x.groupFacts(), Unready: x.unready(), Node: x.ID(), WithoutThem: x.RecoveryAdvice(x.Dir.Path),
 	}
 	for _, a := range x.System.Backlogs(doctor.HotAfter) {
 		f.Actors = append(f.Actors, doctor.Actor{Name: a.Ref.Name(), Cause: a.Cause, Waited: max(a.Waited, a.Busy)})
@@ -53,7 +53,7 @@ func (x *Examiner) facts() *doctor.Facts {
 
 // diskFacts returns the mean fsync since the last look, or the last one's as long as there
 // is none.
-func (x *Examiner) diskFacts() doctor.Disk {
+func (x *Monitor) diskFacts() doctor.Disk {
 	st, now := x.Log.Stats(), x.Work.Now()
 	probing, probed := x.probe.look(now)
 	n := st.Syncs - x.syncs
@@ -76,7 +76,7 @@ func (x *Examiner) diskFacts() doctor.Disk {
 
 // groupFacts compares what groups have committed with the ends of the partitions
 // that are hosted here; of others nothing is known.
-func (x *Examiner) groupFacts() (out []doctor.Group) {
+func (x *Monitor) groupFacts() (out []doctor.Group) {
 	x.mu.Lock()
 	all := slices.Concat(slices.Collect(maps.Values(x.standings))...)
 	x.mu.Unlock()
@@ -95,7 +95,7 @@ func (x *Examiner) groupFacts() (out []doctor.Group) {
 	return out
 }
 
-func (x *Examiner) endOf(image *metafsm.Image, tp groupfsm.TopicPartition) (int64, bool) {
+func (x *Monitor) endOf(image *metafsm.Image, tp groupfsm.TopicPartition) (int64, bool) {
 	t := image.Topic(tp.Topic)
 	if t == nil || tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions) {
 		return 0, false
@@ -108,7 +108,7 @@ func (x *Examiner) endOf(image *metafsm.Image, tp groupfsm.TopicPartition) (int6
 }
 
 // clockFacts compares the clocks and tells what is wrong with the machine's.
-func (x *Examiner) clockFacts() doctor.Clock {
+func (x *Monitor) clockFacts() doctor.Clock {
 	x.Clock.Check(x.Living, len(x.Image.Load().Brokers()))
 	if j := x.Clock.Jump(); j != nil {
 		return doctor.Clock{Ahead: j.By, Since: j.Since}
@@ -135,7 +135,7 @@ var leading = []string{"commit", "partition", "coordinator", "metadata", "replic
 
 // unready returns how long a shard has been led here without being ready to serve, the
 // longest. Only the examiner calls it.
-func (x *Examiner) unready() (longest time.Duration) {
+func (x *Monitor) unready() (longest time.Duration) {
 	now := x.Work.Now()
 	since := make(map[uint64]time.Time)
 	for _, id := range x.Shards.NotReady() {

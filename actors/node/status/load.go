@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	// loadPatience is how long who looks waits for what the node has to look up. After it
+	// loadTimeout is how long who looks waits for what the node has to look up. After it
 	// there is what was seen last.
-	loadPatience = 200 * time.Millisecond
-	// coordinatorPatience is how long coordinators may take to say how far groups are.
-	coordinatorPatience = 2 * time.Second
+	loadTimeout = 200 * time.Millisecond
+	// coordinatorTimeout is how long coordinators may take to say how far groups are.
+	coordinatorTimeout = 2 * time.Second
 	// rateSpan is the least time between two looks that tell a rate.
 	rateSpan = time.Second
 	// agesMax bounds the partitions whose oldest unread record is looked up in one go.
@@ -51,8 +51,8 @@ type place struct {
 	offset    int64
 }
 
-// Load returns what clients do here. It does not wait longer than [loadPatience].
-func (x *Examiner) Load() adminapi.Load {
+// Load returns what clients do here. It does not wait longer than [loadTimeout].
+func (x *Monitor) Load() adminapi.Load {
 	l := &x.load
 	l.mu.Lock()
 	looking := l.looking
@@ -60,7 +60,7 @@ func (x *Examiner) Load() adminapi.Load {
 		looking = make(chan struct{})
 		l.looking = looking
 		x.Work.Go("load", func() {
-			now := x.lookAtLoad()
+			now := x.sampleLoad()
 			l.mu.Lock()
 			l.last, l.looking = now, nil
 			l.mu.Unlock()
@@ -68,13 +68,13 @@ func (x *Examiner) Load() adminapi.Load {
 		})
 	}
 	l.mu.Unlock()
-	x.Wait(context.Background(), looking, loadPatience)
+	x.Wait(context.Background(), looking, loadTimeout)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.last
 }
 
-func (x *Examiner) lookAtLoad() adminapi.Load {
+func (x *Monitor) sampleLoad() adminapi.Load {
 	image := x.Image.Load()
 	if image == nil || !x.Ready.Load() {
 		return adminapi.Load{Topics: []adminapi.TopicLoad{}, Groups: []adminapi.GroupLag{}}
@@ -84,7 +84,7 @@ func (x *Examiner) lookAtLoad() adminapi.Load {
 
 // topicLoads adds up what went through the partitions that are hosted here since the last
 // look, by topic.
-func (x *Examiner) topicLoads(image *metafsm.Image, now time.Time) []adminapi.TopicLoad {
+func (x *Monitor) topicLoads(image *metafsm.Image, now time.Time) []adminapi.TopicLoad {
 	l := &x.load
 	if l.topics == nil {
 		l.topics = make(map[metafsm.TopicID]*topicLoad)
@@ -124,7 +124,7 @@ func (x *Examiner) topicLoads(image *metafsm.Image, now time.Time) []adminapi.To
 }
 
 // positions asks the coordinators here how far their groups have read.
-func (x *Examiner) positions() (out []groupfsm.Position) {
+func (x *Monitor) positions() (out []groupfsm.Position) {
 	refs := x.Groups.Refs()
 	var mu sync.Mutex // guards told
 	told, all := make(map[int][]groupfsm.Position), make(chan struct{})
@@ -140,7 +140,7 @@ func (x *Examiner) positions() (out []groupfsm.Position) {
 		}})
 	}
 	if len(refs) > 0 {
-		x.Wait(context.Background(), all, coordinatorPatience)
+		x.Wait(context.Background(), all, coordinatorTimeout)
 	}
 	mu.Lock()
 	defer mu.Unlock()
@@ -151,7 +151,7 @@ func (x *Examiner) positions() (out []groupfsm.Position) {
 }
 
 // groupLags compares how far the groups have read with the ends of their partitions.
-func (x *Examiner) groupLags(image *metafsm.Image) []adminapi.GroupLag {
+func (x *Monitor) groupLags(image *metafsm.Image) []adminapi.GroupLag {
 	out := []adminapi.GroupLag{}
 	all := x.positions()
 	tails := x.tails(image, all)
@@ -189,8 +189,8 @@ type tail struct {
 const (
 	// methodTails asks for the ends of partitions, and how old their records at some offsets are.
 	methodTails = "groups.tails"
-	// tailsPatience is how long another node may take to answer.
-	tailsPatience = time.Second
+	// tailsTimeout is how long another node may take to answer.
+	tailsTimeout = time.Second
 )
 
 type tailsRequest struct {
@@ -204,7 +204,7 @@ type tailsResponse struct {
 
 // tails returns what follows the groups' offsets. Partitions that are not hosted here are
 // asked for at their leaders; what nobody tells is left out.
-func (x *Examiner) tails(image *metafsm.Image, all []groupfsm.Position) map[groupfsm.Commit]tail {
+func (x *Monitor) tails(image *metafsm.Image, all []groupfsm.Position) map[groupfsm.Commit]tail {
 	out := make(map[groupfsm.Commit]tail)
 	elsewhere, wanted := make(map[string]*tailsRequest), make(map[string][]groupfsm.Commit)
 	before, times, budget := x.load.times, make(map[place]int64), agesMax
@@ -237,7 +237,7 @@ func (x *Examiner) tails(image *metafsm.Image, all []groupfsm.Position) map[grou
 			wanted[leader.Name] = append(wanted[leader.Name], c)
 		}
 	}
-	ctx, cancel := x.Work.Within(context.Background(), tailsPatience)
+	ctx, cancel := x.Work.Within(context.Background(), tailsTimeout)
 	defer cancel()
 	for peer, req := range elsewhere {
 		var resp tailsResponse
@@ -254,7 +254,7 @@ func (x *Examiner) tails(image *metafsm.Image, all []groupfsm.Position) map[grou
 }
 
 // ownTails answers methodTails.
-func (x *Examiner) ownTails(req *tailsRequest) (*tailsResponse, error) {
+func (x *Monitor) ownTails(req *tailsRequest) (*tailsResponse, error) {
 	resp, budget := new(tailsResponse), agesMax
 	for i, id := range req.Partitions[:min(len(req.Partitions), len(req.Offsets))] {
 		resp.Tails = append(resp.Tails, x.tailOf(place{id, req.Offsets[i]}, nil, &budget))
@@ -264,7 +264,7 @@ func (x *Examiner) ownTails(req *tailsRequest) (*tailsResponse, error) {
 
 // tailOf looks into a partition that is hosted here, and into the batch at an offset unless its
 // time is known, as long as the budget lasts.
-func (x *Examiner) tailOf(at place, times map[place]int64, budget *int) tail {
+func (x *Monitor) tailOf(at place, times map[place]int64, budget *int) tail {
 	h := x.Table.Get(at.partition)
 	if h == nil || h.Log() == nil {
 		return tail{End: -1, Milli: -1}

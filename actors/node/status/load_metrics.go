@@ -16,12 +16,12 @@ const (
 
 // loadMetrics shows what clients do here, by topic and group.
 type loadMetrics struct {
-	x                                        *Examiner
+	x                                        *Monitor
 	recordsIn, bytesIn, recordsOut, bytesOut *prometheus.Desc
 	size, lag, lagSeconds, leftOut           *prometheus.Desc
 }
 
-func newLoadMetrics(x *Examiner) *loadMetrics {
+func newLoadMetrics(x *Monitor) *loadMetrics {
 	topic := func(name, help string) *prometheus.Desc {
 		return prometheus.NewDesc("chronik_topic_"+name, help, []string{"topic"}, nil)
 	}

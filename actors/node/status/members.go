@@ -9,7 +9,7 @@ import (
 
 // members returns the settings of the running members. Absent ones are left out: a node that
 // replaces one has its name and often its addresses.
-func (x *Examiner) members(image *metafsm.Image) (out []doctor.Member) {
+func (x *Monitor) members(image *metafsm.Image) (out []doctor.Member) {
 	view := x.Peers.View()
 	for _, b := range image.Brokers() {
 		e, known := view.Find(b.Name)

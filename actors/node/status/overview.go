@@ -26,7 +26,7 @@ type outlook struct {
 	Load      adminapi.Load       `json:"load"`
 }
 
-func (x *Examiner) outlook() (*outlook, error) {
+func (x *Monitor) outlook() (*outlook, error) {
 	d, err := x.Diagnosis()
 	if err != nil {
 		return nil, err
@@ -38,7 +38,7 @@ func (x *Examiner) outlook() (*outlook, error) {
 }
 
 // Overview shows the cluster at a glance. Who does not answer within a second is named.
-func (x *Examiner) Overview(ctx context.Context) (*adminapi.Overview, error) {
+func (x *Monitor) Overview(ctx context.Context) (*adminapi.Overview, error) {
 	own, err := x.outlook()
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func addLoad(all map[string]*adminapi.TopicLoad, t adminapi.TopicLoad) {
 	sum.OutRate += t.OutRate
 }
 
-func (x *Examiner) askOutlook(ctx context.Context, n *metafsm.Broker) (*outlook, error) {
+func (x *Monitor) askOutlook(ctx context.Context, n *metafsm.Broker) (*outlook, error) {
 	var raw []byte
 	if err := x.CallBulk(ctx, n.Name, methodOutlook, struct{}{}, &raw); err != nil {
 		return nil, err

@@ -35,7 +35,7 @@ func (p *probe) look(now time.Time) (lasts, took time.Duration) {
 
 // startProbe makes an fsync beside the caller. An error says nothing about the disk's speed;
 // the log finds out what is wrong.
-func (x *Examiner) startProbe(now time.Time) {
+func (x *Monitor) startProbe(now time.Time) {
 	p := &x.probe
 	p.began.Store(&now)
 	x.Go("probe", func() {

@@ -19,7 +19,7 @@ import (
 const leaderlessGrace = 10 * time.Second
 
 // NotServing returns why the node does not serve Kafka clients, empty if it does.
-func (x *Examiner) NotServing() []string {
+func (x *Monitor) NotServing() []string {
 	var reasons []string
 	if !x.Ready.Load() {
 		reasons = append(reasons, cmp.Or(x.Status(), "the node is starting or stopping"))
@@ -32,7 +32,7 @@ func (x *Examiner) NotServing() []string {
 
 // NotReady returns why the node is not ready, empty if it is. A ready node serves Kafka clients,
 // has caught up and votes in all shards where it is meant to, so the next node may be stopped.
-func (x *Examiner) NotReady() []string {
+func (x *Monitor) NotReady() []string {
 	reasons := x.NotServing()
 	if lagging := x.lagging.Load(); lagging != nil {
 		reasons = append(reasons, *lagging...)
@@ -42,7 +42,7 @@ func (x *Examiner) NotReady() []string {
 
 // watchLeaders records which local shards have been without a leader for longer than
 // leaderlessGrace. The node may have missed entries meanwhile, so it has to catch up again.
-func (x *Examiner) watchLeaders(now time.Time) {
+func (x *Monitor) watchLeaders(now time.Time) {
 	electing, _ := x.Leaderless()
 	stalled := x.electing.overdue(electing, now)
 	if len(stalled) > 0 {
@@ -78,7 +78,7 @@ func (e *elections) overdue(electing []uint64, now time.Time) (overdue []uint64)
 }
 
 // Unhealthy returns which actors do not get on.
-func (x *Examiner) Unhealthy() []string {
+func (x *Monitor) Unhealthy() []string {
 	if err := x.System.Healthy(); err != nil {
 		return []string{err.Error()}
 	}
@@ -86,7 +86,7 @@ func (x *Examiner) Unhealthy() []string {
 }
 
 // Degraded names what this node does not serve though it is ready, for /ready.
-func (x *Examiner) Degraded() []string {
+func (x *Monitor) Degraded() []string {
 	var out []string
 	if x.Ready.Load() && x.DiskFull() {
 		out = append(out, fullDisk)
@@ -125,7 +125,7 @@ func (g *givenUp) all() []string {
 // it fail may follow it to the next node, and would end that too. /ready names it.
 // Any other one is needed for everything, so that the node ends and its replicas
 // take over, instead of looking alive.
-func (x *Examiner) ActorGaveUp(ref *runtime.Ref, err error) {
+func (x *Monitor) ActorGaveUp(ref *runtime.Ref, err error) {
 	switch ref.Class() {
 	case "partition", "coordinator", "link":
 		x.givenUp.add(err.Error())

@@ -10,11 +10,11 @@ import (
 // replication shows how the shards are that this node has replicas of. It looks
 // at each scrape, so that Raft counts nothing for it.
 type replication struct {
-	x                           *Examiner
+	x                           *Monitor
 	led, leaderless, under, lag *prometheus.Desc
 }
 
-func newReplication(x *Examiner) *replication {
+func newReplication(x *Monitor) *replication {
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc("chronik_raft_"+name, help, labels, nil)
 	}

@@ -27,7 +27,7 @@ type txnWatch struct {
 }
 
 // measureTxns registers the metrics of the transactions that this node coordinates.
-func (x *Examiner) measureTxns() {
+func (x *Monitor) measureTxns() {
 	ended := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "chronik_txn_ended_total",
 		Help: "Transactions that this node coordinated and that ended: by commit or abort of their producer, by fence or by timeout.",
@@ -44,10 +44,10 @@ func (x *Examiner) measureTxns() {
 }
 
 // TxnEnded counts a transaction.
-func (x *Examiner) TxnEnded(how txnfsm.End) { x.txns.ended[how].Inc() }
+func (x *Monitor) TxnEnded(how txnfsm.End) { x.txns.ended[how].Inc() }
 
 // SetTxnStanding is called on a coordinator's turn.
-func (x *Examiner) SetTxnStanding(partition int32, s txnfsm.Standing) {
+func (x *Monitor) SetTxnStanding(partition int32, s txnfsm.Standing) {
 	w := &x.txns
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -77,7 +77,7 @@ func (w *txnWatch) standing() (sum txnfsm.Standing) {
 }
 
 // txnLoad returns what people see of the transactions that this node coordinates.
-func (x *Examiner) txnLoad() adminapi.TxnLoad {
+func (x *Monitor) txnLoad() adminapi.TxnLoad {
 	s := x.txns.standing()
 	l := adminapi.TxnLoad{Open: s.Open}
 	if s.Open > 0 {
@@ -88,7 +88,7 @@ func (x *Examiner) txnLoad() adminapi.TxnLoad {
 
 // txnFacts are the transactions here that do not end: those that some partition keeps from it,
 // and those in partitions led here that no coordinator can still know.
-func (x *Examiner) txnFacts(now time.Time) (out []doctor.Transaction) {
+func (x *Monitor) txnFacts(now time.Time) (out []doctor.Transaction) {
 	for _, s := range x.txns.standing().Stuck {
 		t := doctor.Transaction{ID: s.ID, Commit: s.Commit, Since: time.UnixMilli(s.SinceMs)}
 		for _, tp := range s.Partitions {
@@ -108,7 +108,7 @@ func (x *Examiner) txnFacts(now time.Time) (out []doctor.Transaction) {
 
 // hanging returns the oldest transaction of each partition led here, if it has been open for
 // longer than any coordinator allows.
-func (x *Examiner) hanging() (out []doctor.Transaction) {
+func (x *Monitor) hanging() (out []doctor.Transaction) {
 	image, longest := x.Image.Load(), core.TxnConfigOf(nil).MaxTimeout // some may have begun before it was lowered
 	for _, node := range image.Brokers() {
 		longest = max(longest, core.TxnConfigOf(node).MaxTimeout)
@@ -137,5 +137,5 @@ func (x *Examiner) hanging() (out []doctor.Transaction) {
 		}
 	}
 	slices.SortFunc(out, func(a, b doctor.Transaction) int { return cmp.Compare(a.Since.UnixNano(), b.Since.UnixNano()) })
-	return out[:min(len(out), hurtMax)]
+	return out[:min(len(out), maxAffected)]
 }

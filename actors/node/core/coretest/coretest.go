@@ -48,6 +48,6 @@ func Second(t *testing.T, n *core.Node, first gossip.Node) {
 	m, apply := metatest.New(t)
 	apply(&metafsm.InitCluster{ClusterID: "c", MetaShard: 1, Members: []metafsm.Member{{Name: "n1", ReplicaID: 1}, {Name: "n2", ReplicaID: 2}}})
 	n.Image.Store(m.Image())
-	n.TakePlace(&datadir.Identity{ClusterID: "c", NodeID: 2, MetaReplica: 2})
+	n.SetMembership(&datadir.Identity{ClusterID: "c", NodeID: 2, MetaReplica: 2})
 	n.Peers = &Peers{Nodes: []discovery.Entry{{Node: first}}}
 }

@@ -20,7 +20,7 @@ import (
 
 // Cluster describes the cluster. What only leaders know is asked of them;
 // who does not answer within a second is named in the notes.
-func (x *Examiner) Cluster(ctx context.Context) (*adminapi.Cluster, error) {
+func (x *Monitor) Cluster(ctx context.Context) (*adminapi.Cluster, error) {
 	image, err := x.Served()
 	if err != nil {
 		if s := x.Status(); s != "" {
@@ -52,7 +52,7 @@ func (x *Examiner) Cluster(ctx context.Context) (*adminapi.Cluster, error) {
 	for _, m := range image.Moves() {
 		c.Moves = append(c.Moves, moveStatus(image, m, known.Moves))
 	}
-	if lost := x.lostMajority(c); lost != "" {
+	if lost := x.lostQuorum(c); lost != "" {
 		c.Problems = append(c.Problems, lost)
 	}
 	for _, conflict := range doctor.Conflicts(x.members(image)) {
@@ -112,7 +112,7 @@ func countShards(shards []adminapi.Shard, n *adminapi.Node) {
 	}
 }
 
-func (x *Examiner) shardStatus(image *metafsm.Image, s *metafsm.Shard, p progress.Shard, told bool) adminapi.Shard {
+func (x *Monitor) shardStatus(image *metafsm.Image, s *metafsm.Shard, p progress.Shard, told bool) adminapi.Shard {
 	out := adminapi.Shard{
 		ID: s.ID, Kind: s.Kind.String(), Level: s.Level, Factor: placement.WantedVoters(image, s, x.Placement()),
 		Leader: -1, Preferred: -1, Partitions: s.NumPartitions(), Replicas: []adminapi.Replica{}, Divided: []int32{},
@@ -171,9 +171,9 @@ func moveStatus(image *metafsm.Image, m *metafsm.Move, known map[uint64]mover.St
 	return out
 }
 
-// lostMajority says in a sentence which nodes are needed, how the rest can go on without them
+// lostQuorum says in a sentence which nodes are needed, how the rest can go on without them
 // and what that loses, empty if every shard has a majority. c is what this node sees.
-func (x *Examiner) lostMajority(c *adminapi.Cluster) string {
+func (x *Monitor) lostQuorum(c *adminapi.Cluster) string {
 	there := make(map[int32]bool)
 	for i := range c.Nodes {
 		n := &c.Nodes[i]
@@ -201,7 +201,7 @@ func (x *Examiner) lostMajority(c *adminapi.Cluster) string {
 	if len(absent) > 1 {
 		until = "enough of the nodes " + core.IDs(absent) + " run again"
 	}
-	return fmt.Sprintf("shards %s take no records until %s; %s", core.IDs(shards), until, x.WithoutThem(x.Dir.Path))
+	return fmt.Sprintf("shards %s take no records until %s; %s", core.IDs(shards), until, x.RecoveryAdvice(x.Dir.Path))
 }
 
 // fullDisk says to people what is wrong and what helps.

@@ -21,7 +21,7 @@ const removeTimeout = time.Minute
 const removePause = 50 * time.Millisecond
 
 // Remove ends a replica that the cluster has taken out of its shard, and removes its data.
-func (l *Life) Remove(id raft.Stored) {
+func (l *Manager) Remove(id raft.Stored) {
 	l.removeNowOrLater(func() error { return l.removeReplica(id.ShardID, id.ReplicaID) })
 }
 
@@ -29,7 +29,7 @@ func (l *Life) Remove(id raft.Stored) {
 // way: on NFS and some FUSE file systems a directory stays as long as somebody has one of
 // its files open, and on a full disk the note that something is gone may find no room. So
 // it is no failure, and tried again.
-func (l *Life) removeNowOrLater(remove func() error) {
+func (l *Manager) removeNowOrLater(remove func() error) {
 	err := remove()
 	if err == nil || l.garbage.Swap(true) {
 		return
@@ -49,7 +49,7 @@ func (l *Life) removeNowOrLater(remove func() error) {
 
 // removeReplica stops a replica that is no member of its shard any more and
 // deletes its log, checkpoint and segments. It blocks.
-func (l *Life) removeReplica(shardID, replicaID uint64) error {
+func (l *Manager) removeReplica(shardID, replicaID uint64) error {
 	l.removing.Lock()
 	defer l.removing.Unlock()
 	host := l.Raft
@@ -90,7 +90,7 @@ func unlessClosing(err error) error {
 // more (R20): the node was away when they were removed, or ended in the middle of
 // removing them. Ids are not given twice, so that an image that is behind only
 // makes it keep more.
-func (l *Life) removeStrays() error {
+func (l *Manager) removeStrays() error {
 	stored, err := l.Raft.Stored()
 	if err != nil {
 		return err
@@ -113,7 +113,7 @@ func (l *Life) removeStrays() error {
 }
 
 // isStray tells if a replica was a member of its shard and is none any more.
-func (l *Life) isStray(image *metafsm.Image, id raft.Stored) bool {
+func (l *Manager) isStray(image *metafsm.Image, id raft.Stored) bool {
 	if id.ShardID == core.MetaShard && id.ReplicaID == l.MetaReplica() {
 		return false
 	}
@@ -124,7 +124,7 @@ func (l *Life) isStray(image *metafsm.Image, id raft.Stored) bool {
 }
 
 // removeStrayDirs deletes the directories of replicas that have no log.
-func (l *Life) removeStrayDirs(image *metafsm.Image, stored []raft.Stored) error {
+func (l *Manager) removeStrayDirs(image *metafsm.Image, stored []raft.Stored) error {
 	dirs, err := l.Dir.Stored()
 	errs := []error{err}
 	for _, id := range dirs {

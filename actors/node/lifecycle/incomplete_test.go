@@ -44,7 +44,7 @@ func TestOnlyAStillbornClusterIsLeft(t *testing.T) {
 	t.Parallel()
 	founders := []formation.Founder{{Name: "n1", ReplicaID: 1}, {Name: "n2", ReplicaID: 2}, {Name: "n3", ReplicaID: 3}}
 	for name, c := range map[string]struct {
-		change    func(l *Life)
+		change    func(l *Manager)
 		strangers []string
 		last      uint64 // index in the log of the metadata
 		left      bool
@@ -53,12 +53,12 @@ func TestOnlyAStillbornClusterIsLeft(t *testing.T) {
 		"it has not started Raft":   {strangers: []string{"n2", "n3"}, left: true},
 		"one may come":              {strangers: []string{"n2", "n4"}, last: 3},
 		"a leader was there":        {strangers: []string{"n2", "n3"}, last: 4},
-		"it is registered":          {strangers: []string{"n2", "n3"}, last: 3, change: func(l *Life) { l.Place.Load().NodeID = 1 }},
-		"it has joined":             {strangers: []string{"n2", "n3"}, last: 3, change: func(l *Life) { l.Place.Load().Founders = nil }},
-		"it founded a node's own":   {strangers: []string{"n2", "n3"}, last: 1, change: func(l *Life) { l.Place.Load().Founders = founders[:1] }},
-		"it has the metadata":       {strangers: []string{"n2", "n3"}, last: 3, change: func(l *Life) { l.Image.Store(founded(t)) }},
-		"it has shards to recover":  {strangers: []string{"n2", "n3"}, last: 3, change: func(l *Life) { l.pending = []datadir.PendingReplica{{Shard: 3}} }},
-		"its metadata are empty":    {strangers: []string{"n2", "n3"}, last: 3, left: true, change: func(l *Life) { l.Image.Store(metafsm.New().Image()) }},
+		"it is registered":          {strangers: []string{"n2", "n3"}, last: 3, change: func(l *Manager) { l.Place.Load().NodeID = 1 }},
+		"it has joined":             {strangers: []string{"n2", "n3"}, last: 3, change: func(l *Manager) { l.Place.Load().Founders = nil }},
+		"it founded a node's own":   {strangers: []string{"n2", "n3"}, last: 1, change: func(l *Manager) { l.Place.Load().Founders = founders[:1] }},
+		"it has the metadata":       {strangers: []string{"n2", "n3"}, last: 3, change: func(l *Manager) { l.Image.Store(founded(t)) }},
+		"it has shards to recover":  {strangers: []string{"n2", "n3"}, last: 3, change: func(l *Manager) { l.pending = []datadir.PendingReplica{{Shard: 3}} }},
+		"its metadata are empty":    {strangers: []string{"n2", "n3"}, last: 3, left: true, change: func(l *Manager) { l.Image.Store(metafsm.New().Image()) }},
 		"nobody is known elsewhere": {last: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -66,7 +66,7 @@ func TestOnlyAStillbornClusterIsLeft(t *testing.T) {
 			log, err := wal.Open(wal.Options{FS: vfs.NewMem(1), Dir: "wal", Logger: zerolog.Nop()})
 			require.NoError(t, err)
 			defer log.Close()
-			l := newLife(&coretest.Peers{Strangers: c.strangers})
+			l := newManager(&coretest.Peers{Strangers: c.strangers})
 			l.Place.Store(&formation.Membership{ClusterID: "ours", MetaReplica: 1, Founders: founders})
 			l.Log = realLog{LogStore: log}
 			if c.last > 0 {
@@ -75,7 +75,7 @@ func TestOnlyAStillbornClusterIsLeft(t *testing.T) {
 			if c.change != nil {
 				c.change(l)
 			}
-			require.Equal(t, c.left, l.isStillborn())
+			require.Equal(t, c.left, l.isBootstrapIncomplete())
 		})
 	}
 }

@@ -24,9 +24,9 @@ func (e *foreignLog) Error() string {
 	return fmt.Sprintf("%s is the write-ahead log of another node: put back the one that belongs to %s, or move this one away", e.dir, IdentityFile)
 }
 
-// LostMemory says which part of what a node must remember is gone from its data directory,
+// LostState says which part of what a node must remember is gone from its data directory,
 // empty if none is. It changes nothing there. readMark is [wal.ReadMark].
-func (d *Dir) LostMemory(readMark func(vfs.FS, string) (wal.Mark, error)) (string, error) {
+func (d *Dir) LostState(readMark func(vfs.FS, string) (wal.Mark, error)) (string, error) {
 	fsys, dir, id := d.FS, d.Path, d.Identity()
 	switch {
 	case id.ClusterID == "":
@@ -84,10 +84,10 @@ func hasReplicas(fsys vfs.FS, dir string) (bool, error) {
 // replica may run.
 func (d *Dir) MarkLog(mark wal.Mark) error {
 	before := d.Identity().Log
-	err := d.Keep(func(id *Identity) {
+	err := d.Update(func(id *Identity) {
 		id.Log, id.Unsound = &mark, nil // what was missing has been put back, or the node would not be here
 	})
-	if (before == nil || before.Store == mark.Store) && d.goesOnWithout(err) {
+	if (before == nil || before.Store == mark.Store) && d.toleratesFull(err) {
 		return nil // an older mark tells the same log apart from others
 	}
 	return err

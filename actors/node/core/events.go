@@ -111,17 +111,17 @@ func (n *Node) briefMover(ref *runtime.Ref) {
 	}
 }
 
-// TellReached tells the controller which nodes are reached.
-func (n *Node) TellReached() {
+// NotifyController tells the controller which nodes are reached.
+func (n *Node) NotifyController() {
 	if ref := n.Controller.ref.Load(); ref != nil {
 		n.tellPeers(ref)
 	}
 }
 
-// GiveAwayLeaders hands the leadership of this node's shards to others, so that
+// TransferLeaders hands the leadership of this node's shards to others, so that
 // a stop in good order is no failover. If there is no time for all, which is an error, the
 // others elect leaders for the rest.
-func (n *Node) GiveAwayLeaders(ctx context.Context) error {
+func (n *Node) TransferLeaders(ctx context.Context) error {
 	if !n.Membership.Runs() {
 		return nil
 	}

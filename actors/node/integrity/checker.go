@@ -29,7 +29,7 @@ type Options struct {
 	ScrubPace, FillPace func(ctx context.Context, bytes int) error
 }
 
-// Deps are the components that a [Keeper] uses.
+// Deps are the components that a [Checker] uses.
 type Deps struct {
 	*core.Identity
 	*core.Scheduler
@@ -45,32 +45,32 @@ type Deps struct {
 	Restored func(partitions []uint64)
 }
 
-// Keeper does it for one node.
-type Keeper struct {
+// Checker does it for one node.
+type Checker struct {
 	Deps
 	opts   Options
 	repair core.Actor
 }
 
 // New returns a node's keeper, which answers those of others from now on.
-func New(deps Deps, opts Options) *Keeper {
+func New(deps Deps, opts Options) *Checker {
 	opts.RecordsBytes = cmp.Or(opts.RecordsBytes, recordsBytes)
-	k := &Keeper{Deps: deps, opts: opts}
+	k := &Checker{Deps: deps, opts: opts}
 	core.Handle(k.Network, methodRecords, core.Plain(k.records))
 	core.Handle(k.Network, methodSums, core.Plain(k.sums))
 	core.Handle(k.Network, methodDigests, core.Plain(k.ownDigests))
-	core.Handle(k.Network, methodDiverged, core.Plain(func(req *divergedRequest) (struct{}, error) { return struct{}{}, k.accused(req) }))
+	core.Handle(k.Network, methodDiverged, core.Plain(func(req *divergedRequest) (struct{}, error) { return struct{}{}, k.markDiverged(req) }))
 	return k
 }
 
 // Start starts the actors that find and mend damaged files, and the one that has replicas'
 // states compared (R5).
-func (k *Keeper) Start() error {
+func (k *Checker) Start() error {
 	k.measure()
 	metrics := repair.NewMetrics(k.Metrics)
-	mend := repair.Options{Damaged: k.damaged, Publish: k.publishOffline, Mend: k.mend, Run: k.Jobs("repair"), Metrics: metrics}
+	opts := repair.Options{Damaged: k.damaged, Publish: k.publishOffline, Mend: k.repairPartition, Run: k.Jobs("repair"), Metrics: metrics}
 	foundBefore := func(ref *runtime.Ref) { ref.Send(repair.Found{}) }
-	if err := k.Spawn(&k.repair, "repair", func() runtime.Actor { return repair.New(mend) }, foundBefore); err != nil {
+	if err := k.Spawn(&k.repair, "repair", func() runtime.Actor { return repair.New(opts) }, foundBefore); err != nil {
 		return err
 	}
 	if k.opts.ScrubInterval >= 0 {
@@ -85,7 +85,7 @@ func (k *Keeper) Start() error {
 	return k.Spawn(nil, "digests", func() runtime.Actor { return repair.NewComparer(compare) }, nil)
 }
 
-func (k *Keeper) measure() {
+func (k *Checker) measure() {
 	gauge := func(name, help string, value func() int) {
 		k.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Namespace: "chronik", Subsystem: "storage", Name: name, Help: help,
@@ -102,14 +102,14 @@ func (k *Keeper) measure() {
 // with KAFKA_STORAGE_ERROR, and so are reads that reach the damage; what is
 // sound is still served by a leader until another replica leads, and other
 // partitions go on. The repair actor does the rest.
-func (k *Keeper) Damaged(id uint64, damage *partlog.CorruptionError) {
+func (k *Checker) Damaged(id uint64, damage *partlog.CorruptionError) {
 	k.Logger.Error().Err(damage).Str("partition", k.PartitionName(id)).
 		Msg("a partition is damaged on this node: it takes no records here until it is rebuilt from another replica")
 	k.repair.Send(repair.Found{})
 }
 
 // damaged returns the damaged partitions of this node.
-func (k *Keeper) damaged() []repair.Target {
+func (k *Checker) damaged() []repair.Target {
 	var out []repair.Target
 	for _, d := range k.Shards.AllData() {
 		for _, id := range d.Damaged() {
@@ -120,7 +120,7 @@ func (k *Keeper) damaged() []repair.Target {
 }
 
 // publishOffline tells this node and the others what its replicas cannot serve.
-func (k *Keeper) publishOffline(damaged []repair.Target) {
+func (k *Checker) publishOffline(damaged []repair.Target) {
 	rows := make([]leaders.Offline, 0, len(damaged))
 	for _, t := range damaged {
 		rows = append(rows, leaders.Offline(t))
@@ -137,7 +137,7 @@ func (k *Keeper) publishOffline(damaged []repair.Target) {
 }
 
 // Offline says for people what the replicas here do not serve.
-func (k *Keeper) Offline() (out []string) {
+func (k *Checker) Offline() (out []string) {
 	for _, d := range k.Shards.AllData() {
 		if d.Diverged() {
 			out = append(out, fmt.Sprintf("shard %d: its replica here has another state than a majority of the others and serves nothing", d.ShardID()))

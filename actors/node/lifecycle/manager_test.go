@@ -14,19 +14,19 @@ import (
 	"chronik/cluster/placement"
 )
 
-// newLife returns that of a node that does not run.
-func newLife(peers *coretest.Peers) *Life {
-	return lifeOf(core.New(coretest.Ports(peers), core.Self{}, new(core.Options)))
+// newManager returns that of a node that does not run.
+func newManager(peers *coretest.Peers) *Manager {
+	return managerOf(core.New(coretest.Ports(peers), core.Self{}, new(core.Options)))
 }
 
-// newSecond is newLife for node 2 of two.
-func newSecond(t *testing.T, first gossip.Node) *Life {
+// newSecond is newManager for node 2 of two.
+func newSecond(t *testing.T, first gossip.Node) *Manager {
 	n := core.New(coretest.Ports(nil), core.Self{}, new(core.Options))
 	coretest.Second(t, n, first)
-	return lifeOf(n)
+	return managerOf(n)
 }
 
-func lifeOf(n *core.Node) *Life {
+func managerOf(n *core.Node) *Manager {
 	return New(Deps{
 		Identity: &n.Identity, Scheduler: &n.Scheduler, RunState: &n.RunState, Network: &n.Network, Store: &n.Store,
 		MetaClient: &n.MetaClient, Actors: &n.Actors, Cluster: n, Shards: &n.Shards,
@@ -51,7 +51,7 @@ func TestNewClusterServesWhenEachNodeHasShards(t *testing.T) {
 	t.Parallel()
 	m, apply := metatest.New(t)
 	apply(&metafsm.InitCluster{ClusterID: "c", MetaShard: 1, Members: []metafsm.Member{{Name: "n1", ReplicaID: 1}, {Name: "n2", ReplicaID: 2}, {Name: "n3", ReplicaID: 3}}})
-	l := newLife(nil)
+	l := newManager(nil)
 	ready := func(late bool) bool { l.Image.Store(m.Image()); return l.shardsReady(late) }
 	require.False(t, ready(false))
 	for i := range 3 {

@@ -122,7 +122,7 @@ func TestLostMemoryIsNoticed(t *testing.T) {
 			id := &Identity{ClusterID: "c", Name: "n1", NodeID: 1, MetaReplica: 1, Log: runOnce(t, dir)}
 			tc.change(t, dir, id)
 			before := list(t, dir)
-			lost, err := (&Dir{Options: Options{FS: vfs.OS(), Path: dir}, id: *id}).LostMemory(wal.ReadMark)
+			lost, err := (&Dir{Options: Options{FS: vfs.OS(), Path: dir}, id: *id}).LostState(wal.ReadMark)
 			require.Equal(t, before, list(t, dir))
 			if tc.err != "" {
 				require.ErrorContains(t, err, tc.err)

@@ -10,11 +10,11 @@ import (
 // were removed since: it was away, or ended before it had saved what it knew, or a new copy of the
 // metadata begins with their history.
 
-// isPresent tells if a local replica may be started. One that has a log goes on from there,
+// isMember tells if a local replica may be started. One that has a log goes on from there,
 // however old the metadata are: Raft tells it what it has missed. One without a log has
 // never run here, or has been removed, and must not begin anew: as a founder of its shard it
 // would vote with nothing. Only present metadata tell which, so it waits for them.
-func (l *Life) isPresent(id raft.Stored) (bool, error) {
+func (l *Manager) isMember(id raft.Stored) (bool, error) {
 	stored, err := l.Raft.Stored()
 	if err != nil || slices.Contains(stored, id) {
 		return err == nil, err
@@ -24,8 +24,8 @@ func (l *Life) isPresent(id raft.Stored) (bool, error) {
 
 // MayBegin tells if a replica may be started, which gets the files of the node's former one if
 // it is new.
-func (l *Life) MayBegin(id raft.Stored, fresh bool) (bool, error) {
-	may, err := l.isPresent(id)
+func (l *Manager) MayBegin(id raft.Stored, fresh bool) (bool, error) {
+	may, err := l.isMember(id)
 	if may && fresh {
 		err = l.Dir.Inherit(id.ShardID, id.ReplicaID)
 	}

@@ -28,7 +28,7 @@ type Storage interface {
 	OpenRaft(promises []raft.Promise) (core.Raft, error)
 }
 
-// Options configure a [Life].
+// Options configure a [Manager].
 type Options struct {
 	// Expect is how many new nodes form a cluster together, 0 if this one only joins.
 	Expect int
@@ -51,7 +51,7 @@ type Options struct {
 type Host interface {
 	Start() error
 	DataOptions(shard, id uint64, sink replica.Sink) replica.DataOptions
-	GiveAwayLeaders(ctx context.Context) error
+	TransferLeaders(ctx context.Context) error
 }
 
 // Cluster reports the state of the cluster's shards.
@@ -68,7 +68,7 @@ type Changes interface {
 	Prefer(ctx context.Context, image *metafsm.Image) error
 }
 
-// Deps are the components that a [Life] uses.
+// Deps are the components that a [Manager] uses.
 type Deps struct {
 	*core.Identity
 	*core.Scheduler
@@ -84,18 +84,18 @@ type Deps struct {
 	Random  func([]byte)
 }
 
-// Life is one of a node, from a start to its end.
-type Life struct {
+// Manager is one of a node, from a start to its end.
+type Manager struct {
 	Deps
 	opts      Options
 	formation core.Actor
 
-	former  *datadir.Former          // whose place the node was to take when it started
-	pending []datadir.PendingReplica // shards to recover
-	lost    atomic.Pointer[string]   // what the node has forgotten, in words; nil for nothing
-	lapsed  sync.Map                 // names of nodes that have told to have lost their memory
-	recall  recall
-	parting atomic.Pointer[parting]
+	former    *datadir.Former          // whose place the node was to take when it started
+	pending   []datadir.PendingReplica // shards to recover
+	lost      atomic.Pointer[string]   // what the node has forgotten, in words; nil for nothing
+	lostState sync.Map                 // names of nodes that have told to have lost their memory
+	stale     staleCheck
+	parting   atomic.Pointer[parting]
 
 	present  chan struct{} // closed once the image is no older than this start
 	changed  chan struct{} // of 1: a shard's role or the image changed
@@ -107,45 +107,45 @@ type Life struct {
 }
 
 // New returns the life of a node, which answers others from now on.
-func New(deps Deps, opts Options) *Life {
-	l := &Life{Deps: deps, opts: opts, present: make(chan struct{}), changed: make(chan struct{}, 1)}
-	l.recall.parted = make(chan struct{}, 1)
+func New(deps Deps, opts Options) *Manager {
+	l := &Manager{Deps: deps, opts: opts, present: make(chan struct{}), changed: make(chan struct{}, 1)}
+	l.stale.parted = make(chan struct{}, 1)
 	core.HandleEarly(l.Network, methodPromise, l.promise)
 	core.HandleEarly(l.Network, methodStands, l.stands)
-	core.HandleEarly(l.Network, methodJoin, l.letIn)
-	core.HandleEarly(l.Network, methodRecall, l.answerRecall)
-	core.HandleEarly(l.Network, methodSpare, l.spare)
+	core.HandleEarly(l.Network, methodJoin, l.answerJoin)
+	core.HandleEarly(l.Network, methodStaleCheck, l.answerStaleCheck)
+	core.HandleEarly(l.Network, methodSpare, l.answerSpare)
 	core.Handle(l.Network, methodRemoved, core.Plain(l.answerRemoved))
 	core.Handle(l.Network, methodRelease, core.Plain(l.release))
 	return l
 }
 
-// Remember finds out from the data directory where the last life has ended.
-func (l *Life) Remember() (err error) {
+// LoadState finds out from the data directory where the last life has ended.
+func (l *Manager) LoadState() (err error) {
 	id := l.Dir.Identity()
 	l.former = id.Former
 	l.returns.Store(id.Released)
 	if l.pending, err = l.Dir.Pending(); err != nil {
 		return err
 	}
-	lost, err := l.Dir.LostMemory(l.opts.Storage.ReadMark)
+	lost, err := l.Dir.LostState(l.opts.Storage.ReadMark)
 	if lost != "" {
 		l.lost.Store(&lost)
 	}
 	return err
 }
 
-// Begin returns when the node is a member of its cluster, and its shards have leaders. After some
-// errors it has to start again, see [StartsAgain].
-func (l *Life) Begin(ctx context.Context) error {
+// Start returns when the node is a member of its cluster, and its shards have leaders. After some
+// errors it has to start again, see [RestartReason].
+func (l *Manager) Start(ctx context.Context) error {
 	if err := l.form(ctx); err != nil {
 		return err
 	}
-	if err := l.rejoin(ctx); err != nil {
+	if err := l.checkMembership(ctx); err != nil {
 		return err
 	}
 	if err := l.openStorage(); err != nil {
-		return l.withoutLog(ctx, err)
+		return l.handleLogFailure(ctx, err)
 	}
 	if err := l.Host.Start(); err != nil {
 		return err
@@ -162,27 +162,27 @@ func (l *Life) Begin(ctx context.Context) error {
 	if err := l.awaitShards(ctx); err != nil {
 		return err
 	}
-	_, err := l.standing(ctx)
+	_, err := l.askRemoved(ctx)
 	return err
 }
 
-// StartsAgain returns why a node has to start again after an error, empty if it does not.
-func StartsAgain(err error) string {
+// RestartReason returns why a node has to start again after an error, empty if it does not.
+func RestartReason(err error) string {
 	switch {
-	case isForgotten(err):
+	case isLostState(err):
 		return "this node starts again, without a vote"
 	case errors.Is(err, ErrSuperseded):
 		return "the metadata went on without this node while it started: it starts again"
-	case errors.Is(err, errStillborn):
+	case errors.Is(err, errIncompleteBootstrap):
 		return "this node starts again as a new one: " + err.Error()
-	case errors.Is(err, errAnew):
-		return errAnew.Error()
+	case errors.Is(err, errRejoin):
+		return errRejoin.Error()
 	}
 	return ""
 }
 
 // openStorage opens the write-ahead log and Raft on it.
-func (l *Life) openStorage() error {
+func (l *Manager) openStorage() error {
 	log, err := l.opts.Storage.OpenLog()
 	for vfs.IsFull(err) && l.Dir.Reserve.SpendOnStart() {
 		log, err = l.opts.Storage.OpenLog()
@@ -194,16 +194,16 @@ func (l *Life) openStorage() error {
 	if err := l.Dir.MarkLog(log.Mark()); err != nil {
 		return err
 	}
-	l.recall.kept = l.Dir.Promises()
-	if err := l.startRecall(); err != nil {
+	l.stale.kept = l.Dir.Positions()
+	if err := l.startStaleCheck(); err != nil {
 		return err
 	}
-	l.Raft, err = l.opts.Storage.OpenRaft(l.recall.kept)
+	l.Raft, err = l.opts.Storage.OpenRaft(l.stale.kept)
 	return err
 }
 
 // ImageChanged is called on the metadata shard's apply goroutine.
-func (l *Life) ImageChanged(before, image *metafsm.Image) {
+func (l *Manager) ImageChanged(before, image *metafsm.Image) {
 	if before != nil && before.BrokerByName(l.Name) != nil && image.BrokerByName(l.Name) == nil {
 		l.End(core.ErrRemoved)
 	}
@@ -212,7 +212,7 @@ func (l *Life) ImageChanged(before, image *metafsm.Image) {
 }
 
 // Poke wakes a start that waits for a role or an image.
-func (l *Life) Poke() { signal(l.changed) }
+func (l *Manager) Poke() { signal(l.changed) }
 
 func signal(to chan<- struct{}) {
 	select {
@@ -222,13 +222,13 @@ func signal(to chan<- struct{}) {
 }
 
 // PeerChanged takes from a link that its peer is reached, or not any more.
-func (l *Life) PeerChanged(peer string, up bool) {
+func (l *Manager) PeerChanged(peer string, up bool) {
 	if !up {
-		signal(l.recall.parted)
+		signal(l.stale.parted)
 		return
 	}
-	l.askRecall(peer)
+	l.checkWithPeer(peer)
 	if l.Ready.Load() {
-		l.Work.Go("standing", func() { l.checkStanding(peer) })
+		l.Work.Go("standing", func() { l.exitIfRemoved(peer) })
 	}
 }

@@ -25,13 +25,13 @@ import (
 )
 
 const (
-	// examineInterval is how often a node looks at itself.
-	examineInterval = time.Second
-	// examineLimit is how old the last look may be; an older one means that the look
+	// checkInterval is how often a node looks at itself.
+	checkInterval = time.Second
+	// checkLimit is how old the last look may be; an older one means that the look
 	// itself hangs.
-	examineLimit = 10 * time.Second
-	// hurtMax bounds the topics and the groups that a finding names.
-	hurtMax = 100
+	checkLimit = 10 * time.Second
+	// maxAffected bounds the topics and the groups that a finding names.
+	maxAffected = 100
 )
 
 // Replication reports the state of the cluster's shards and exchanges this node's condition with peers.
@@ -44,11 +44,11 @@ type Replication interface {
 	Progress(shard uint64) (progress.Shard, bool)
 	GatherProgress(ctx context.Context, image *metafsm.Image) (core.Known, []string)
 	Unreached() []*metafsm.Broker
-	TellMeta()
+	PublishMetaLeader()
 	SetDelay(d time.Duration)
 }
 
-// Deps are the components that a [Examiner] observes.
+// Deps are the components that a [Monitor] observes.
 type Deps struct {
 	*core.Identity
 	*core.Scheduler
@@ -68,13 +68,13 @@ type Deps struct {
 	Predecessor func(*metafsm.Image) *metafsm.Broker
 }
 
-// Examiner looks at a node, beside its actors: one of them could be stuck like those that it is
+// Monitor looks at a node, beside its actors: one of them could be stuck like those that it is
 // to find.
-type Examiner struct {
+type Monitor struct {
 	Deps
 	more func(*doctor.Facts)
 
-	last   atomic.Pointer[examination]
+	last   atomic.Pointer[checkResult]
 	fsync  time.Duration // the last known mean
 	syncs  uint64
 	synced time.Duration
@@ -99,8 +99,8 @@ type Examiner struct {
 
 // New returns a node's examiner, which answers those of others from now on. more adds the facts
 // of the node's clients.
-func New(deps Deps, more func(*doctor.Facts)) *Examiner {
-	x := &Examiner{Deps: deps, more: more, standings: make(map[int32][]groupfsm.Standing)}
+func New(deps Deps, more func(*doctor.Facts)) *Monitor {
+	x := &Monitor{Deps: deps, more: more, standings: make(map[int32][]groupfsm.Standing)}
 	x.measureTxns()
 	core.Handle(x.Network, methodTails, core.Plain(x.ownTails))
 	core.Handle(x.Network, methodOutlook, core.Plain(func(*struct{}) ([]byte, error) {
@@ -114,10 +114,10 @@ func New(deps Deps, more func(*doctor.Facts)) *Examiner {
 }
 
 // Measure registers the metrics of what the node hosts.
-func (x *Examiner) Measure() { x.Metrics.MustRegister(newReplication(x), newLoadMetrics(x)) }
+func (x *Monitor) Measure() { x.Metrics.MustRegister(newReplication(x), newLoadMetrics(x)) }
 
 // Start has the node examined until it stops.
-func (x *Examiner) Start() {
+func (x *Monitor) Start() {
 	x.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: "chronik", Subsystem: "doctor", Name: "findings",
 		Help: "What this node finds wrong now with itself and with the shards that it leads.",
@@ -133,13 +133,13 @@ func (x *Examiner) Start() {
 		var record doctor.Record
 		for {
 			facts := x.facts()
-			x.TellMeta()
+			x.PublishMetaLeader()
 			x.watchLeaders(facts.Now)
 			x.SetDelay(delayOf(facts))
 			findings := record.Examine(facts)
 			x.logFindings(findings)
-			x.last.Store(&examination{x.Work.Now(), findings})
-			if x.Pause(x.Living, examineInterval-x.Since(facts.Now)) != nil {
+			x.last.Store(&checkResult{x.Work.Now(), findings})
+			if x.Pause(x.Living, checkInterval-x.Since(facts.Now)) != nil {
 				return
 			}
 		}
@@ -148,22 +148,22 @@ func (x *Examiner) Start() {
 
 // Announcement is what each heartbeat to another node carries. A node that does not get on
 // with examining itself serves badly, whatever it found last.
-func (x *Examiner) Announcement() []byte {
+func (x *Monitor) Announcement() []byte {
 	if last := x.last.Load(); last != nil {
-		if late := x.Since(last.at) - examineInterval; late >= doctor.StuckAfter {
+		if late := x.Since(last.at) - checkInterval; late >= doctor.StuckAfter {
 			x.SetDelay(late.Truncate(time.Second))
 		}
 	}
 	return x.Leaders.Announcement(x.ID())
 }
 
-type examination struct {
+type checkResult struct {
 	at       time.Time
 	findings []adminapi.Finding
 }
 
 // SetStandings is called on a coordinator's turn.
-func (x *Examiner) SetStandings(partition int32, groups []groupfsm.Standing) {
+func (x *Monitor) SetStandings(partition int32, groups []groupfsm.Standing) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.standings[partition] = groups
@@ -171,7 +171,7 @@ func (x *Examiner) SetStandings(partition int32, groups []groupfsm.Standing) {
 
 // found shows what this node finds wrong, by kind.
 type found struct {
-	health *Examiner
+	health *Monitor
 	kinds  *prometheus.Desc
 }
 
@@ -192,7 +192,7 @@ func (f *found) Collect(ch chan<- prometheus.Metric) {
 }
 
 // logFindings logs what is new and what is over.
-func (x *Examiner) logFindings(now []adminapi.Finding) {
+func (x *Monitor) logFindings(now []adminapi.Finding) {
 	var before []adminapi.Finding
 	if last := x.last.Load(); last != nil {
 		before = last.findings

@@ -11,27 +11,27 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// errStillborn ends a start that waits for a cluster that never came to life. The next one
+// errIncompleteBootstrap ends a start that waits for a cluster that never came to life. The next one
 // forms or joins another.
-var errStillborn = errors.New("most founders of this node's cluster are in another one: it never came to life, nothing was stored in it, and this node leaves it")
+var errIncompleteBootstrap = errors.New("most founders of this node's cluster are in another one: it never came to life, nothing was stored in it, and this node leaves it")
 
-// leaveStillborn makes the node a new one if the cluster that it has founded can never come
+// abandonBootstrap makes the node a new one if the cluster that it has founded can never come
 // to life: this node had decided, and died or was not seen, before the others knew, who then
-// formed another cluster. It returns errStillborn if so.
-func (l *Life) leaveStillborn() error {
-	if !l.isStillborn() {
+// formed another cluster. It returns errIncompleteBootstrap if so.
+func (l *Manager) abandonBootstrap() error {
+	if !l.isBootstrapIncomplete() {
 		return nil
 	}
 	if err := l.Dir.Leave(nil); err != nil {
 		return err
 	}
-	return fmt.Errorf("%w (cluster %s)", errStillborn, l.ClusterID())
+	return fmt.Errorf("%w (cluster %s)", errIncompleteBootstrap, l.ClusterID())
 }
 
-// isStillborn needs both: that the others cannot have decided anything, and that nothing here
+// isBootstrapIncomplete needs both: that the others cannot have decided anything, and that nothing here
 // says that they did. Their data directories may have been set back to before the cluster was
 // formed, and then this node has the only copy of it.
-func (l *Life) isStillborn() bool {
+func (l *Manager) isBootstrapIncomplete() bool {
 	id := l.Place.Load()
 	if len(id.Founders) == 0 || id.NodeID != 0 || len(l.pending) > 0 {
 		return false
@@ -53,7 +53,7 @@ func (l *Life) isStillborn() bool {
 }
 
 // absentVoters says which voters of the metadata are not there, as the end of a sentence.
-func (l *Life) absentVoters() string {
+func (l *Manager) absentVoters() string {
 	var absent []string
 	view := l.Peers.View()
 	for _, name := range l.metaVoters() {
@@ -76,7 +76,7 @@ func (l *Life) absentVoters() string {
 }
 
 // metaVoters returns the names of the nodes that vote on the metadata, as far as they are known.
-func (l *Life) metaVoters() (names []string) {
+func (l *Manager) metaVoters() (names []string) {
 	image := l.Image.Load()
 	if image == nil || image.Shard(core.MetaShard) == nil {
 		for _, f := range l.Place.Load().Founders {

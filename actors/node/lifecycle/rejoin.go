@@ -21,8 +21,8 @@ import (
 // a node that joins, once the others hold all that its shards have. Nothing is removed
 // from its disk before they say so.
 
-// errAnew ends a start of a node without its memory. The next one joins the cluster.
-var errAnew = errors.New("this node has lost its memory, the others have all of it: it joins the cluster anew")
+// errRejoin ends a start of a node without its memory. The next one joins the cluster.
+var errRejoin = errors.New("this node has lost its memory, the others have all of it: it joins the cluster anew")
 
 // methodSpare asks a member if the cluster holds all that the caller's shards have without
 // the caller, which has lost its memory.
@@ -41,9 +41,9 @@ type spareResponse struct {
 // askPause is the time between two rounds of questions.
 const askPause = 500 * time.Millisecond
 
-// startAnew waits until the cluster can spare the node as it was, makes it a new one, and
-// returns errAnew. It returns another error if nobody has what is lost.
-func (l *Life) startAnew(ctx context.Context) error {
+// rejoinAsNew waits until the cluster can spare the node as it was, makes it a new one, and
+// returns errRejoin. It returns another error if nobody has what is lost.
+func (l *Manager) rejoinAsNew(ctx context.Context) error {
 	lost := *l.lost.Load()
 	l.Logger.Warn().Str("lost", lost).Msg("this node does not vote: it has lost what it must remember")
 	told := l.Work.Now()
@@ -51,10 +51,10 @@ func (l *Life) startAnew(ctx context.Context) error {
 		if l.isAlone() {
 			return &datadir.StorageError{Err: fmt.Errorf("%s; no other node is known that has a copy: put back what is missing, name another node of the cluster with --join if there is one, or start with an empty data directory, without what was stored here", lost)}
 		}
-		answer := l.askSpared(ctx)
+		answer := l.askReplaceable(ctx)
 		switch {
 		case answer.Spared:
-			return cmp.Or(l.Dir.Leave(&datadir.Former{ClusterID: l.ClusterID(), Name: l.Name}), errAnew)
+			return cmp.Or(l.Dir.Leave(&datadir.Former{ClusterID: l.ClusterID(), Name: l.Name}), errRejoin)
 		case answer.Refused != "":
 			return &datadir.StorageError{Err: fmt.Errorf("%s; %s", lost, answer.Refused)}
 		}
@@ -70,12 +70,12 @@ func (l *Life) startAnew(ctx context.Context) error {
 }
 
 // isAlone tells if there can be no other node of the cluster, as far as this one can know.
-func (l *Life) isAlone() bool {
+func (l *Manager) isAlone() bool {
 	return len(l.Place.Load().Founders) == 1 && !l.opts.Seeded && len(l.Peers.View().Nodes) == 1
 }
 
-// askSpared asks the live nodes until one gives an answer that decides.
-func (l *Life) askSpared(ctx context.Context) spareResponse {
+// askReplaceable asks the live nodes until one gives an answer that decides.
+func (l *Manager) askReplaceable(ctx context.Context) spareResponse {
 	out, problem := spareResponse{}, "none of them is here"
 	for _, e := range l.others() {
 		var resp spareResponse
@@ -93,14 +93,14 @@ func (l *Life) askSpared(ctx context.Context) spareResponse {
 	return out
 }
 
-// spare answers a node that has lost its memory. It is fenced in any case, so that nothing
+// answerSpare answers a node that has lost its memory. It is fenced in any case, so that nothing
 // is given to it.
-func (l *Life) spare(ctx context.Context, peer string, req *spareRequest) (*spareResponse, error) {
+func (l *Manager) answerSpare(ctx context.Context, peer string, req *spareRequest) (*spareResponse, error) {
 	if l.lost.Load() != nil {
 		return nil, errors.New("it has lost its memory, too")
 	}
-	l.lapsed.Store(peer, true)
-	if reason := l.outvoted(); reason != "" {
+	l.lostState.Store(peer, true)
+	if reason := l.metaQuorumLost(); reason != "" {
 		return &spareResponse{Waiting: reason}, nil
 	}
 	if !l.Ready.Load() {
@@ -127,14 +127,14 @@ func (l *Life) spare(ctx context.Context, peer string, req *spareRequest) (*spar
 	return &spareResponse{Spared: waiting+refused == "", Waiting: waiting, Refused: refused}, nil
 }
 
-// outvoted says what to do if so many voters of the metadata have lost their memory that the
+// metaQuorumLost says what to do if so many voters of the metadata have lost their memory that the
 // others cannot be a majority any more, empty if they can. Only people can know whether those
 // that are left have everything.
-func (l *Life) outvoted() string {
+func (l *Manager) metaQuorumLost() string {
 	voters, image := l.metaVoters(), l.Image.Load()
 	var left []string
 	for _, name := range voters {
-		if _, lapsed := l.lapsed.Load(name); lapsed {
+		if _, lostState := l.lostState.Load(name); lostState {
 			continue
 		}
 		if image != nil && image.BrokerByName(name) != nil {
@@ -150,24 +150,24 @@ func (l *Life) outvoted() string {
 		len(voters)-len(left), len(voters), strings.Join(left, ", "))
 }
 
-// withoutLog ends a start whose log cannot be opened, or has the node start anew if that is
+// handleLogFailure ends a start whose log cannot be opened, or has the node start anew if that is
 // because the log is damaged and others have copies.
-func (l *Life) withoutLog(ctx context.Context, err error) error {
+func (l *Manager) handleLogFailure(ctx context.Context, err error) error {
 	if _, damaged := errors.AsType[*wal.CorruptionError](err); !damaged || l.isAlone() {
 		return err
 	}
 	lost := err.Error()
 	l.lost.Store(&lost)
-	return l.startAnew(ctx)
+	return l.rejoinAsNew(ctx)
 }
 
-// StartsAnewFor ends the node if a replica cannot be loaded for want of sound files that others may
+// RejoinsFor ends the node if a replica cannot be loaded for want of sound files that others may
 // have. It returns false if that is not so.
-func (l *Life) StartsAnewFor(id raft.Stored, err error) bool {
+func (l *Manager) RejoinsFor(id raft.Stored, err error) bool {
 	if !replica.IsCorrupt(err) || l.isAlone() {
 		return false
 	}
 	u := l.Dir.Unsound(id, err)
-	l.partWith(u.What, func(own *datadir.Identity) { own.Unsound = u })
+	l.exitToRejoin(u.What, func(own *datadir.Identity) { own.Unsound = u })
 	return true
 }

@@ -45,10 +45,10 @@ func TestSharedNameIdentifiesNoPredecessor(t *testing.T) {
 		if c.runs {
 			peers.Nodes = []discovery.Entry{{Node: gossip.Node{Name: "n2"}}}
 		}
-		l := newLife(peers)
+		l := newManager(peers)
 		l.Listeners = at("a")
-		l.TakePlace(&datadir.Identity{NodeID: 3})
-		s := &succession{Life: l, former: datadir.Former{Name: c.former}, began: l.Work.Now().Add(-rivalAfter)}
+		l.SetMembership(&datadir.Identity{NodeID: 3})
+		s := &replacement{Manager: l, former: datadir.Former{Name: c.former}, began: l.Work.Now().Add(-rivalAfter)}
 		old := s.predecessor(m.Image())
 		require.EqualValues(t, 1, old.ID, name)
 		rival, absent := s.rival(s.namesakes(m.Image(), old))

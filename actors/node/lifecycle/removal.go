@@ -31,18 +31,18 @@ type removedResponse struct {
 // recovered from another node. The next start gets a new copy.
 var ErrSuperseded = errors.New("the cluster's metadata have gone on without this node's copy; start it again, it gets a new one")
 
-// rejoin gets a new replica of the metadata if the cluster goes on without this
+// checkMembership gets a new replica of the metadata if the cluster goes on without this
 // node's. Who cannot be asked is not: a start must not hang on it.
-func (l *Life) rejoin(ctx context.Context) error {
+func (l *Manager) checkMembership(ctx context.Context) error {
 	if l.ClusterID() == "" {
 		return nil
 	}
-	peer, err := l.standing(ctx)
+	peer, err := l.askRemoved(ctx)
 	if errors.Is(err, core.ErrRemoved) {
 		return err
 	}
 	if l.lost.Load() != nil {
-		return l.startAnew(ctx)
+		return l.rejoinAsNew(ctx)
 	}
 	if err == nil {
 		return nil
@@ -51,7 +51,7 @@ func (l *Life) rejoin(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("get a new copy of the metadata: %w", err)
 	}
-	err = l.keepPlace(func(id *datadir.Identity) {
+	err = l.saveMembership(func(id *datadir.Identity) {
 		id.NodeID, id.MetaReplica, id.Founders = resp.NodeID, resp.MetaReplica, nil
 	})
 	if err != nil {
@@ -61,16 +61,16 @@ func (l *Life) rejoin(ctx context.Context) error {
 	return nil
 }
 
-// standing asks the live nodes whether this one was removed while it was away, or
+// askRemoved asks the live nodes whether this one was removed while it was away, or
 // its replica of the metadata was: it would wait for a leader for ever, or find one
 // among others of which that is true. It returns core.ErrRemoved or ErrSuperseded and
 // who told, and nil if nobody says so.
-func (l *Life) standing(ctx context.Context) (peer string, err error) {
+func (l *Manager) askRemoved(ctx context.Context) (peer string, err error) {
 	ctx, cancel := l.Work.Within(ctx, core.AnswerTimeout)
 	defer cancel()
 	others := l.others()
 	answers := make([]error, len(others))
-	l.Each("standing", len(others), func(i int) { answers[i] = l.standingBy(ctx, others[i].Name) })
+	l.Each("standing", len(others), func(i int) { answers[i] = l.askRemovedAt(ctx, others[i].Name) })
 	for i, answer := range answers {
 		if answer != nil && !errors.Is(err, core.ErrRemoved) {
 			peer, err = others[i].Name, answer
@@ -80,14 +80,14 @@ func (l *Life) standing(ctx context.Context) (peer string, err error) {
 }
 
 // others returns the live nodes of the cluster but this one.
-func (l *Life) others() []discovery.Entry {
+func (l *Manager) others() []discovery.Entry {
 	return slices.DeleteFunc(slices.Clone(l.Peers.View().Nodes), func(e discovery.Entry) bool {
 		return e.Self || e.State != discovery.Alive || e.ClusterID != l.ClusterID()
 	})
 }
 
-// standingBy is standing as one node sees it.
-func (l *Life) standingBy(ctx context.Context, peer string) error {
+// askRemovedAt is standing as one node sees it.
+func (l *Manager) askRemovedAt(ctx context.Context, peer string) error {
 	if l.ID() == 0 {
 		return nil
 	}
@@ -104,53 +104,53 @@ func (l *Life) standingBy(ctx context.Context, peer string) error {
 	return nil
 }
 
-// CheckStanding asks all nodes while the metadata have no leader as this one sees
+// CheckRemoval asks all nodes while the metadata have no leader as this one sees
 // it: its replica may have been removed under its feet, and nobody speaks to such a
 // one any more. It does not wait for the answers.
-func (l *Life) CheckStanding() {
+func (l *Manager) CheckRemoval() {
 	if !l.Ready.Load() {
 		return // a start asks by itself
 	}
 	l.Work.Go("standing", func() {
-		if _, err := l.standing(context.Background()); err != nil {
+		if _, err := l.askRemoved(context.Background()); err != nil {
 			l.End(err)
 		}
 	})
 }
 
-// standingPause is the time between two questions of a node that has no vote in the metadata.
-const standingPause = 2 * time.Second
+// removalPause is the time between two questions of a node that has no vote in the metadata.
+const removalPause = 2 * time.Second
 
-// WatchStanding has the other nodes asked in turn as long as this one has no vote in the metadata.
+// WatchRemoval has the other nodes asked in turn as long as this one has no vote in the metadata.
 // Raft lets such a replica keep its leader however long that is silent: if it has missed its own
 // removal, nothing else would tell.
-func (l *Life) WatchStanding() {
+func (l *Manager) WatchRemoval() {
 	votes := func() bool { return l.Raft.Voters(core.MetaShard)[l.MetaReplica()] != "" }
 	if votes() {
 		return
 	}
 	l.Go("standing", func() {
-		for turn := 0; l.Pause(l.Living, standingPause) == nil && !votes(); turn++ {
+		for turn := 0; l.Pause(l.Living, removalPause) == nil && !votes(); turn++ {
 			if others := l.others(); len(others) > 0 {
-				l.checkStanding(others[turn%len(others)].Name)
+				l.exitIfRemoved(others[turn%len(others)].Name)
 			}
 		}
 	})
 }
 
-// checkStanding ends the node if a peer knows that the cluster has gone on without it: its
+// exitIfRemoved ends the node if a peer knows that the cluster has gone on without it: its
 // copy of the metadata never changes then.
-func (l *Life) checkStanding(peer string) {
+func (l *Manager) exitIfRemoved(peer string) {
 	ctx, cancel := l.Work.Within(l.Living, core.AnswerTimeout)
 	defer cancel()
-	if err := l.standingBy(ctx, peer); err != nil {
+	if err := l.askRemovedAt(ctx, peer); err != nil {
 		l.End(err)
 	}
 }
 
 // answerRemoved says nothing against a node that this one has not heard of yet: ids are not
 // given twice.
-func (l *Life) answerRemoved(req *removedRequest) (*removedResponse, error) {
+func (l *Manager) answerRemoved(req *removedRequest) (*removedResponse, error) {
 	image := l.Image.Load()
 	return &removedResponse{
 		Removed:    req.NodeID > 0 && req.NodeID < image.NextBrokerID() && image.Broker(req.NodeID) == nil,

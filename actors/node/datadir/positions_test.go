@@ -18,21 +18,21 @@ func TestPromisesAreRead(t *testing.T) {
 		file any
 		want []raft.Promise
 	}{
-		"written":          {promises{promisesFormat, "n1", said}, said},
+		"written":          {positions{positionsFormat, "n1", said}, said},
 		"none":             {nil, nil},
-		"newer":            {promises{promisesFormat + 1, "n1", said}, nil},
-		"to a former node": {promises{promisesFormat, "n0", said}, nil},
+		"newer":            {positions{positionsFormat + 1, "n1", said}, nil},
+		"to a former node": {positions{positionsFormat, "n0", said}, nil},
 		"damaged":          {"promises", nil},
-		"of no nodes":      {promises{Format: promisesFormat}, nil},
+		"of no nodes":      {positions{Format: positionsFormat}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			d := &Dir{Options: Options{FS: vfs.NewMem(1), Path: "/data"}, id: Identity{Name: "n1"}}
 			require.NoError(t, d.FS.MkdirAll(d.Path))
 			if c.file != nil {
-				require.NoError(t, d.Save(promisesFile, c.file))
+				require.NoError(t, d.Save(positionsFile, c.file))
 			}
-			require.Equal(t, c.want, d.Promises())
+			require.Equal(t, c.want, d.Positions())
 		})
 	}
 }

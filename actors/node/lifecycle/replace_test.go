@@ -41,10 +41,10 @@ func TestPredecessorIsFound(t *testing.T) {
 			apply(&metafsm.SetLevel{Level: metafsm.MaxLevel})
 			apply(&metafsm.LabelBroker{ID: 1, Label: tc.label})
 		}
-		l := newLife(nil)
+		l := newManager(nil)
 		l.Label, l.Listeners = tc.name, at("a")
-		l.TakePlace(&datadir.Identity{NodeID: 2})
-		require.Equal(t, tc.found, (&succession{Life: l}).predecessor(m.Image()) != nil, "%+v", tc)
+		l.SetMembership(&datadir.Identity{NodeID: 2})
+		require.Equal(t, tc.found, (&replacement{Manager: l}).predecessor(m.Image()) != nil, "%+v", tc)
 	}
 }
 

@@ -20,28 +20,28 @@ const rivalAfter = 30 * time.Second
 // inheritMax is how long a node that has taken a place waits for the others to be complete.
 const inheritMax = 10 * time.Minute
 
-// succession takes the place of a member, step by step, until nothing is left of it in the
+// replacement takes the place of a member, step by step, until nothing is left of it in the
 // cluster. The steps are those of 'chronik cluster remove'; each looks at what there is, so
 // that it does not matter where the last start has ended.
-type succession struct {
-	*Life
+type replacement struct {
+	*Manager
 	former datadir.Former
 	shared bool // a running member has this node's name, so the name identifies no predecessor
 	began  time.Time
 	last   string // what was logged
 }
 
-// Succeed takes the place of the node's former self, if it has one, and the node's own if it had
+// ReplacePredecessor takes the place of the node's former self, if it has one, and the node's own if it had
 // given up its votes.
-func (l *Life) Succeed() {
+func (l *Manager) ReplacePredecessor() {
 	ctx := l.Living
-	s := &succession{Life: l, began: l.Work.Now()}
+	s := &replacement{Manager: l, began: l.Work.Now()}
 	next := s.step
 	switch id := l.Dir.Identity(); {
 	case id.Former != nil:
 		s.former = *id.Former
 	case id.Released:
-		next = s.comeBack
+		next = s.regainLeadership
 	default:
 		return
 	}
@@ -51,7 +51,7 @@ func (l *Life) Succeed() {
 			return
 		}
 		if err == nil && done {
-			err = l.Dir.Keep(func(id *datadir.Identity) { id.Former, id.Released = nil, false })
+			err = l.Dir.Update(func(id *datadir.Identity) { id.Former, id.Released = nil, false })
 			if err == nil {
 				l.returns.Store(false)
 				l.removeNowOrLater(l.removeStrays)
@@ -72,7 +72,7 @@ func (l *Life) Succeed() {
 }
 
 // waits logs why there is no next step, once.
-func (s *succession) waits(reason string) {
+func (s *replacement) waits(reason string) {
 	if reason != s.last {
 		s.last = reason
 		s.Logger.Info().Str("reason", reason).Msg("this node cannot take the place of its former self yet")
@@ -80,7 +80,7 @@ func (s *succession) waits(reason string) {
 }
 
 // step takes the next step and tells if there is none.
-func (s *succession) step(ctx context.Context) (done bool, err error) {
+func (s *replacement) step(ctx context.Context) (done bool, err error) {
 	ctx, cancel := s.Work.Within(ctx, changes.Timeout)
 	defer cancel()
 	image, err := s.PresentImage(ctx)
@@ -92,7 +92,7 @@ func (s *succession) step(ctx context.Context) (done bool, err error) {
 	case old == nil && s.former.Name == "":
 		return true, nil // it is new
 	case old == nil:
-		return s.inherit(ctx, image)
+		return s.balanceLeaders(ctx, image)
 	}
 	switch rival, absent := s.rival(s.namesakes(image, old)); {
 	case rival != nil:
@@ -119,8 +119,8 @@ func (s *succession) step(ctx context.Context) (done bool, err error) {
 	return false, nil
 }
 
-// comeBack gives the node its share of leaders once it votes in its shards again.
-func (s *succession) comeBack(ctx context.Context) (done bool, err error) {
+// regainLeadership gives the node its share of leaders once it votes in its shards again.
+func (s *replacement) regainLeadership(ctx context.Context) (done bool, err error) {
 	image, votes := s.Image.Load(), 0
 	for _, shard := range image.Shards() {
 		r, member := shard.Replica(s.ID())
@@ -137,13 +137,13 @@ func (s *succession) comeBack(ctx context.Context) (done bool, err error) {
 	}
 	ctx, cancel := s.Work.Within(ctx, changes.Timeout)
 	defer cancel()
-	return s.inherit(ctx, image)
+	return s.balanceLeaders(ctx, image)
 }
 
 // predecessor returns the member whose place the node is to take, nil if there is none (any
 // more). Whoever had the node's name before is one, too: a node that has its disk replaced
 // is started as it was, and one that had begun to take a place may have lost its disk again.
-func (s *succession) predecessor(image *metafsm.Image) *metafsm.Broker {
+func (s *replacement) predecessor(image *metafsm.Image) *metafsm.Broker {
 	if old := image.BrokerByName(s.former.Name); old != nil {
 		return old
 	}
@@ -151,7 +151,7 @@ func (s *succession) predecessor(image *metafsm.Image) *metafsm.Broker {
 		return nil
 	}
 	for _, other := range image.Brokers() {
-		name := s.Called()
+		name := s.DisplayName()
 		if other.Label == "" { // it may have had one that the metadata could not hold yet
 			name = core.HostPort(s.Listeners[0])
 		}
@@ -165,7 +165,7 @@ func (s *succession) predecessor(image *metafsm.Image) *metafsm.Broker {
 // namesakes returns the members that must all be absent before old is replaced. If old is known
 // only by its name or address, they include every other member that has it: a name that several
 // nodes share, such as the default name of unconfigured containers, identifies none of them.
-func (s *succession) namesakes(image *metafsm.Image, old *metafsm.Broker) []*metafsm.Broker {
+func (s *replacement) namesakes(image *metafsm.Image, old *metafsm.Broker) []*metafsm.Broker {
 	if old.Name == s.former.Name {
 		return []*metafsm.Broker{old}
 	}
@@ -178,7 +178,7 @@ func (s *succession) namesakes(image *metafsm.Image, old *metafsm.Broker) []*met
 
 // rival returns one of members that runs at the same time as this node, and so is not its previous
 // incarnation. If there is none, absent reports whether all are fenced and gossip sees none.
-func (s *succession) rival(members []*metafsm.Broker) (rival *metafsm.Broker, absent bool) {
+func (s *replacement) rival(members []*metafsm.Broker) (rival *metafsm.Broker, absent bool) {
 	absent = true
 	for _, b := range members {
 		e, known := s.Peers.View().Find(b.Name)
@@ -191,10 +191,10 @@ func (s *succession) rival(members []*metafsm.Broker) (rival *metafsm.Broker, ab
 	return nil, absent
 }
 
-// inherit gives the node its share of leaders: those of its former self went to the others. It is
+// balanceLeaders gives the node its share of leaders: those of its former self went to the others. It is
 // done when nothing is on its way any more that would leave them uneven, as where another node
 // takes a place at the same time, or is away for a moment.
-func (s *succession) inherit(ctx context.Context, image *metafsm.Image) (done bool, err error) {
+func (s *replacement) balanceLeaders(ctx context.Context, image *metafsm.Image) (done bool, err error) {
 	if err := s.Changes.Prefer(ctx, image); err != nil {
 		return false, err
 	}
@@ -207,4 +207,14 @@ func isComplete(image *metafsm.Image) bool {
 		!slices.ContainsFunc(image.Shards(), func(s *metafsm.Shard) bool {
 			return s.Kind != metafsm.Meta && slices.ContainsFunc(s.Replicas, func(r metafsm.Replica) bool { return r.Role != metafsm.Voter })
 		})
+}
+
+// Predecessor returns the previous incarnation that this node has yet to replace, nil if there is
+// none. It may be called from any goroutine.
+func (l *Manager) Predecessor(image *metafsm.Image) *metafsm.Broker {
+	former := l.Dir.Identity().Former
+	if former == nil {
+		return nil
+	}
+	return (&replacement{Manager: l, former: *former}).predecessor(image)
 }

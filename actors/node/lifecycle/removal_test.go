@@ -41,7 +41,7 @@ func (w *witnesses) Call(_ context.Context, peer, _ string, _ []byte) ([]byte, e
 }
 
 // superseded returns n2, whose replica 2 of the metadata was removed without its knowledge.
-func superseded(t *testing.T, voters map[uint64]string) (*Life, *witnesses) {
+func superseded(t *testing.T, voters map[uint64]string) (*Manager, *witnesses) {
 	l, w := newSecond(t, gossip.Node{}), &witnesses{}
 	for _, name := range []string{"n1", "n3"} {
 		w.Nodes = append(w.Nodes, discovery.Entry{Node: gossip.Node{Name: name, ClusterID: "c"}, State: discovery.Alive})
@@ -55,7 +55,7 @@ func superseded(t *testing.T, voters map[uint64]string) (*Life, *witnesses) {
 func TestWhoHasNoVoteAsksAfterItsStanding(t *testing.T) {
 	t.Parallel()
 	l, w := superseded(t, map[uint64]string{1: "n1", 2: "n2"})
-	l.WatchStanding()
+	l.WatchRemoval()
 	require.Empty(t, w.asked)
 
 	l, w = superseded(t, map[uint64]string{1: "n1"})
@@ -63,7 +63,7 @@ func TestWhoHasNoVoteAsksAfterItsStanding(t *testing.T) {
 	running, stop := context.WithCancel(t.Context())
 	defer stop()
 	l.Living, l.Ended = running, func(err error) { ended = err; stop() }
-	l.WatchStanding()
+	l.WatchRemoval()
 	require.Equal(t, []string{"n1", "n3"}, w.asked)
 	require.ErrorIs(t, ended, ErrSuperseded)
 }

@@ -14,7 +14,7 @@ import (
 
 // form makes a new node part of a cluster; one that is part of one has nothing
 // to do. It waits for as many nodes as the settings say.
-func (l *Life) form(ctx context.Context) error {
+func (l *Manager) form(ctx context.Context) error {
 	if l.ClusterID() != "" {
 		return nil
 	}
@@ -22,7 +22,7 @@ func (l *Life) form(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = l.keepPlace(func(id *datadir.Identity) {
+	err = l.saveMembership(func(id *datadir.Identity) {
 		id.ClusterID, id.NodeID, id.MetaReplica = m.ClusterID, m.NodeID, m.MetaReplica
 		for _, f := range m.Founders {
 			id.Founders = append(id.Founders, datadir.Member(f))
@@ -35,16 +35,16 @@ func (l *Life) form(ctx context.Context) error {
 		return err
 	}
 	l.Peers.Announce(m.ClusterID, 0)
-	l.Logger.Info().Str("cluster_id", m.ClusterID).Str("name", l.Called()).Int("founders", len(m.Founders)).Msg("this node is a member of the cluster")
+	l.Logger.Info().Str("cluster_id", m.ClusterID).Str("name", l.DisplayName()).Int("founders", len(m.Founders)).Msg("this node is a member of the cluster")
 	return nil
 }
 
-// keepPlace changes the node's place in its cluster. Others hear of it only once it is durable.
-func (l *Life) keepPlace(change func(id *datadir.Identity)) error {
-	if err := l.Dir.Keep(change); err != nil {
+// saveMembership changes the node's place in its cluster. Others hear of it only once it is durable.
+func (l *Manager) saveMembership(change func(id *datadir.Identity)) error {
+	if err := l.Dir.Update(change); err != nil {
 		return err
 	}
-	l.TakePlace(new(l.Dir.Identity()))
+	l.SetMembership(new(l.Dir.Identity()))
 	return nil
 }
 
@@ -52,7 +52,7 @@ func (l *Life) keepPlace(change func(id *datadir.Identity)) error {
 const statusInterval = 5 * time.Second
 
 // awaitMembership waits and says from time to time for what.
-func (l *Life) awaitMembership(ctx context.Context) (formation.Membership, error) {
+func (l *Manager) awaitMembership(ctx context.Context) (formation.Membership, error) {
 	var m formation.Membership
 	var once sync.Once // an actor that is started again decides again
 	decided := make(chan struct{})
@@ -82,7 +82,7 @@ func (l *Life) awaitMembership(ctx context.Context) (formation.Membership, error
 }
 
 // formStatus returns what a new node waits for, and why it does not join a cluster that it has met.
-func (l *Life) formStatus() string {
+func (l *Manager) formStatus() string {
 	if l.opts.Rejected != nil {
 		if reason := l.opts.Rejected(); reason != "" {
 			return l.Status() + "; " + reason
@@ -92,7 +92,7 @@ func (l *Life) formStatus() string {
 }
 
 // FormerCluster returns the id of the cluster that the node must rejoin, or "" if it may join any.
-func (l *Life) FormerCluster() string {
+func (l *Manager) FormerCluster() string {
 	if l.former == nil {
 		return ""
 	}
@@ -100,7 +100,7 @@ func (l *Life) FormerCluster() string {
 }
 
 // newClusterID returns a random id in the form of Kafka's.
-func (l *Life) newClusterID() string {
+func (l *Manager) newClusterID() string {
 	var id [16]byte
 	l.Random(id[:])
 	return base64.RawURLEncoding.EncodeToString(id[:])
@@ -108,7 +108,7 @@ func (l *Life) newClusterID() string {
 
 // Expect is how many new nodes this one forms a cluster with. One that takes the place of a
 // member has a cluster.
-func (l *Life) Expect() int {
+func (l *Manager) Expect() int {
 	if l.former != nil {
 		return 0
 	}
@@ -116,7 +116,7 @@ func (l *Life) Expect() int {
 }
 
 // ViewChanged takes from gossip who is there.
-func (l *Life) ViewChanged(v *discovery.View) {
+func (l *Manager) ViewChanged(v *discovery.View) {
 	if l.formation.Runs() {
 		l.formation.Send(l.candidates(v))
 	}
@@ -124,7 +124,7 @@ func (l *Life) ViewChanged(v *discovery.View) {
 
 // candidates are the live nodes as formation wants to know them. A node that takes the place
 // of a member joins that one's cluster and no other.
-func (l *Life) candidates(v *discovery.View) formation.ViewChanged {
+func (l *Manager) candidates(v *discovery.View) formation.ViewChanged {
 	var nodes []formation.Node
 	for _, e := range v.Nodes {
 		if f := l.former; f != nil && e.ClusterID != f.ClusterID && !e.Self {

@@ -2,22 +2,22 @@ package planted
 
 var commandBugs = []bug{
 	{
-		name: "--move-bytes-per-second has no effect", file: "cmd/chronik/start_settings.go",
+		name: "--move-bytes-per-second has no effect", file: "cmd/chronik/internal/start/settings.go",
 		right: ", MoveBytesPerSecond: int64(s.moveRate)",
 		test:  "TestSettingsReachTheNode",
 	},
 	{
-		name: "consume commits what it did not print", file: "cmd/chronik/consume_read.go",
+		name: "consume commits what it did not print", file: "cmd/chronik/internal/consume/read.go",
 		right: "c.MarkCommitRecords(printed...)", wrong: "c.MarkCommitRecords(fetches.Records()...)",
-		test: "TestConsumeGroupCommitsWhatItPrinted",
+		test: "TestConsumeGroupCommitsWhatItPrinted", in: "cmd/chronik/internal/e2e",
 	},
 	{
-		name: "produce says to go on behind a line that is not acknowledged", file: "cmd/chronik/produce_pump.go",
+		name: "produce says to go on behind a line that is not acknowledged", file: "cmd/chronik/internal/produce/pump.go",
 		right: "return p.open.lines[0]", wrong: "return p.open.lines[0] + 1",
-		test: "TestProduceSaysWhereToGoOn",
+		test: "TestProduceSaysWhereToGoOn", in: "cmd/chronik/internal/e2e",
 	},
 	{
-		name: "to keep copies takes one too many away", file: "cmd/chronik/archive/archive.go",
+		name: "to keep copies takes one too many away", file: "cmd/chronik/internal/backup/archive/archive.go",
 		right: "names[:len(names)-keep] {", wrong: "names[:len(names)-keep+1] {",
 		test: "TestTrimKeepsAsManyAsAsked",
 	},

@@ -1,0 +1,112 @@
+package acl
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/cluster/authz"
+	"chronik/cmd/chronik/internal/cli"
+	"chronik/protocol/text"
+)
+
+// People write ACLs in words: "alice read,write topic:orders-*".
+
+// resource is what an ACL is about.
+type resource struct {
+	kind    kmsg.ACLResourceType
+	pattern kmsg.ACLResourcePatternType
+	name    string
+}
+
+// parseResource reads TYPE:NAME. An asterisk behind a name stands for all that begins with it,
+// and alone for everything.
+func parseResource(s string) (r resource, err error) {
+	word, name, named := strings.Cut(s, ":")
+	if at := slices.Index(authz.TypeWords[:], strings.ToLower(word)); at >= 0 {
+		r.kind = kmsg.ACLResourceTypeTopic + kmsg.ACLResourceType(at)
+	}
+	r.pattern = kmsg.ACLResourcePatternTypeLiteral
+	switch {
+	case r.kind == 0 && named:
+		return r, cli.Usagef("resource %q: there is no type %q, only %s", s, word, strings.Join(authz.TypeWords[:], ", "))
+	case r.kind == kmsg.ACLResourceTypeCluster && (name == "" || name == authz.ClusterName):
+		r.name = authz.ClusterName
+	case r.kind == kmsg.ACLResourceTypeCluster:
+		return r, cli.Usagef("resource %q: there is one cluster, write cluster", s)
+	case name == "":
+		return r, cli.Usagef("resource %q is not TYPE:NAME, such as topic:orders", s)
+	case name != authz.Wildcard && strings.HasSuffix(name, authz.Wildcard):
+		r.pattern, r.name = kmsg.ACLResourcePatternTypePrefixed, strings.TrimSuffix(name, authz.Wildcard)
+	default:
+		r.name = name
+	}
+	return r, nil
+}
+
+// String returns the resource as parseResource reads it.
+func (r resource) String() string { return authz.ResourceText(r.kind, r.pattern, r.name) }
+
+// principalOf returns the principal of a user's name, which may be one already.
+func principalOf(user string) string {
+	if strings.HasPrefix(user, authz.UserType) {
+		return user
+	}
+	return authz.UserType + user
+}
+
+// operationNames are the words for all operations, of all types of resources.
+func operationNames() (all []string) {
+	for op := kmsg.ACLOperationAll; op <= authz.TwoPhaseCommit; op++ {
+		all = append(all, authz.OperationText(op))
+	}
+	return all
+}
+
+// parseOperation reads an operation, which must make sense for a type of resource.
+func parseOperation(s string, kind kmsg.ACLResourceType) (kmsg.ACLOperation, error) {
+	word := strings.ReplaceAll(strings.ToLower(s), "_", "-")
+	at := slices.Index(operationNames(), word)
+	if at < 0 {
+		err := fmt.Errorf("there is no operation %q", s)
+		if near := text.Nearest(word, operationNames()); near != "" {
+			err = fmt.Errorf("%w, did you mean %q?", err, near)
+		}
+		return 0, &cli.UsageError{Err: err}
+	}
+	op := kmsg.ACLOperationAll + kmsg.ACLOperation(at)
+	if op != kmsg.ACLOperationAll && !authz.Known(kind).Has(op) {
+		var known []string
+		for op := kmsg.ACLOperationRead; op <= authz.TwoPhaseCommit; op++ {
+			if authz.Known(kind).Has(op) {
+				known = append(known, authz.OperationText(op))
+			}
+		}
+		return 0, cli.Usagef("%s has no meaning for %s; there are %s, all", word, resource{kind: kind, name: "NAME"}, strings.Join(known, ", "))
+	}
+	return op, nil
+}
+
+// Info is an ACL in JSON output.
+type Info struct {
+	Principal  string `json:"principal"`
+	Permission string `json:"permission"` // allow or deny
+	Operation  string `json:"operation"`
+	Resource   string `json:"resource"`
+	Host       string `json:"host"`
+}
+
+func infoOf(a *authz.ACL) Info {
+	return Info{a.Principal, strings.ToLower(a.Permission.String()), authz.OperationText(a.Operation), resource{a.Type, a.Pattern, a.Name}.String(), a.Host}
+}
+
+// String returns the ACL as a sentence's part.
+func (a Info) String() string {
+	s := fmt.Sprintf("%s %s %s %s", a.Permission, a.Principal, a.Operation, a.Resource)
+	if a.Host != authz.Wildcard {
+		s += " from " + a.Host
+	}
+	return s
+}

@@ -1,0 +1,250 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/actors/runtime"
+	"chronik/cmd/chronik/internal/cli"
+)
+
+const (
+	// copyWorkers is how many partitions are copied at the same time.
+	copyWorkers = 8
+	// copyPatience is how long a partition may give no answer that helps before a copy ends.
+	copyPatience = 2 * time.Minute
+	// copyReport is the time between two lines on how far a copy is.
+	copyReport = 5 * time.Second
+)
+
+// Partitions asks the leaders of partitions, whoever they are at the moment.
+type Partitions struct {
+	client *kgo.Client
+	admin  *kadm.Client
+	notes  io.Writer // for people
+
+	mu     sync.Mutex
+	topics map[string]kadm.TopicDetail
+}
+
+func NewPartitions(c *kgo.Client, notes io.Writer) *Partitions {
+	return &Partitions{client: c, admin: kadm.NewClient(c), notes: notes, topics: make(map[string]kadm.TopicDetail)}
+}
+
+// ask sends the leader of a partition a request, which is made for the topic's id.
+func (p *Partitions) ask(ctx context.Context, topic string, partition int32, request func(id [16]byte) kmsg.Request) (kmsg.Response, error) {
+	p.mu.Lock()
+	t, ok := p.topics[topic]
+	p.mu.Unlock()
+	if !ok {
+		var err error
+		if t, err = cli.TopicDetail(ctx, p.admin, topic); err != nil {
+			return nil, err
+		}
+		p.mu.Lock()
+		p.topics[topic] = t
+		p.mu.Unlock()
+	}
+	d, ok := t.Partitions[partition]
+	if !ok {
+		return nil, kerr.UnknownTopicOrPartition
+	}
+	if d.Err != nil {
+		return nil, d.Err
+	}
+	return p.client.Broker(int(d.Leader)).Request(ctx, request(t.ID))
+}
+
+// finalError marks an error that [persist] does not retry.
+type finalError struct{ error }
+
+func (e finalError) Unwrap() error { return e.error }
+
+// persist retries temporary failures, such as during an election, for up to copyPatience.
+func persist(ctx context.Context, try func() error) error {
+	for began := time.Now(); ; {
+		err := try()
+		if err == nil || ctx.Err() != nil {
+			return errors.Join(err, ctx.Err())
+		}
+		_, final := errors.AsType[finalError](err)
+		_, restart := errors.AsType[*restartError](err)
+		code, coded := errors.AsType[*kerr.Error](err)
+		if final || restart || coded && !code.Retriable || time.Since(began) > copyPatience {
+			return err
+		}
+		if err := runtime.Sleep(ctx, cli.ReachPause); err != nil {
+			return err
+		}
+	}
+}
+
+// persist is [persist] for a request to the leader of a partition, which it looks up after each failure.
+func (p *Partitions) persist(ctx context.Context, topic string, partition int32, try func(context.Context) error) error {
+	err := persist(ctx, func() error {
+		err := try(ctx)
+		if err != nil {
+			p.mu.Lock()
+			delete(p.topics, topic)
+			p.mu.Unlock()
+		}
+		return err
+	})
+	if _, restart := errors.AsType[*restartError](err); err == nil || restart || ctx.Err() != nil {
+		return err
+	}
+	return partitionError(cli.PartitionKey{Topic: topic, Partition: partition}, err)
+}
+
+func partitionError(key cli.PartitionKey, err error) error {
+	return fmt.Errorf("partition %d of topic %q: %w", key.Partition, key.Topic, cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToRead, key.Topic)), ""))
+}
+
+// metadata returns the current metadata of topics, or of all topics. It bypasses the client's cache.
+func (p *Partitions) metadata(ctx context.Context, topics ...string) (*kmsg.MetadataResponse, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(topics))) {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	return req.RequestWith(ctx, p.client)
+}
+
+// isDeleted reports whether the cluster confirms that it has no topic with a name and an ID.
+func (p *Partitions) isDeleted(ctx context.Context, name, id string) bool {
+	meta, err := p.metadata(ctx, name)
+	if err != nil || len(meta.Topics) != 1 {
+		return false
+	}
+	t := &meta.Topics[0]
+	return t.ErrorCode == kerr.UnknownTopicOrPartition.Code || t.ErrorCode == 0 && cli.TopicID(t.TopicID) != id
+}
+
+// fetcher returns a function that fetches from the leader of a partition. With an id it reads only
+// the topic of that ID.
+func (p *Partitions) fetcher(key cli.PartitionKey, id string, compacted bool) fetchFunc {
+	return func(ctx context.Context, offset int64, maxBytes int32, isolation int8) (got kmsg.FetchResponseTopicPartition, err error) {
+		err = p.persist(ctx, key.Topic, key.Partition, func(ctx context.Context) error {
+			replaced := false
+			answer, err := p.ask(ctx, key.Topic, key.Partition, func(current [16]byte) kmsg.Request {
+				replaced = id != "" && cli.TopicID(current) != id
+				return fetchRequest(key, current, offset, maxBytes, isolation)
+			})
+			if err == nil {
+				got, err = fetchedPartition(answer.(*kmsg.FetchResponse))
+			}
+			switch {
+			case replaced || err != nil && id != "" && p.isDeleted(ctx, key.Topic, id):
+				return &restartError{fmt.Errorf("topic %q was deleted during the backup", key.Topic)}
+			case errors.Is(err, kerr.OffsetOutOfRange):
+				starts, lerr := p.listOffsets(ctx, []cli.PartitionKey{key}, earliestOffset, fetchUncommitted)
+				if got.LogStartOffset = starts[key]; lerr != nil || got.LogStartOffset > offset {
+					return lerr
+				}
+			case err == nil && len(got.RecordBatches) == 0 && (!compacted || readLimit(&got, isolation) <= offset):
+				return errNoAnswer
+			}
+			return err
+		})
+		return got, err
+	}
+}
+
+func fetchRequest(key cli.PartitionKey, id [16]byte, offset int64, maxBytes int32, isolation int8) kmsg.Request {
+	from := kmsg.NewFetchRequestTopicPartition()
+	from.Partition, from.FetchOffset, from.PartitionMaxBytes = key.Partition, offset, maxBytes
+	t := kmsg.NewFetchRequestTopic()
+	t.Topic, t.TopicID, t.Partitions = key.Topic, id, []kmsg.FetchRequestTopicPartition{from}
+	req := kmsg.NewPtrFetchRequest()
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.IsolationLevel = 500, 1, maxBytes, isolation
+	req.SessionEpoch, req.Topics = -1, []kmsg.FetchRequestTopic{t}
+	return req
+}
+
+func fetchedPartition(r *kmsg.FetchResponse) (got kmsg.FetchResponseTopicPartition, err error) {
+	if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+		return got, err
+	}
+	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
+		return got, errNoAnswer
+	}
+	got = r.Topics[0].Partitions[0]
+	return got, kerr.ErrorForCode(got.ErrorCode)
+}
+
+// readLimit returns the offset up to which a fetch could read.
+func readLimit(got *kmsg.FetchResponseTopicPartition, isolation int8) int64 {
+	if isolation == fetchCommitted {
+		return got.LastStableOffset
+	}
+	return got.HighWatermark
+}
+
+var errNoAnswer = errors.New("the broker's response has no records")
+
+// eachOf does jobs side by side, and ends all with the first that fails.
+func eachOf[T any](ctx context.Context, jobs []T, do func(context.Context, T) error) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	next := make(chan T)
+	var wg sync.WaitGroup
+	for range min(copyWorkers, len(jobs)) {
+		wg.Go(func() {
+			for j := range next {
+				if err := do(ctx, j); err != nil {
+					fail(err)
+				}
+			}
+		})
+	}
+	for _, j := range jobs {
+		select {
+		case next <- j:
+		case <-ctx.Done():
+		}
+	}
+	close(next)
+	wg.Wait()
+	return context.Cause(ctx)
+}
+
+// copied tells people from time to time how far a copy is.
+type copied struct {
+	offsets, bytes atomic.Int64
+	all            int64 // offsets
+}
+
+// report prints lines until it is ended.
+func (c *copied) report(out io.Writer) (end func()) {
+	done := make(chan struct{})
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		tick := time.NewTicker(copyReport)
+		defer tick.Stop()
+		for last := int64(0); ; {
+			select {
+			case <-tick.C:
+			case <-done:
+				return
+			}
+			n, bytes := c.offsets.Load(), c.bytes.Load()
+			fmt.Fprintf(out, "%d %% of %s, %s, %s a second\n", min(n*100/max(c.all, 1), 100), cli.Count(c.all, "record"), cli.BytesText(bytes),
+				cli.BytesText((bytes-last)/int64(copyReport/time.Second)))
+			last = bytes
+		}
+	})
+	return func() {
+		close(done)
+		wg.Wait()
+	}
+}

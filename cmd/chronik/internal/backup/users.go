@@ -1,0 +1,187 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/cluster/authz"
+	"chronik/cmd/chronik/internal/acl"
+	"chronik/cmd/chronik/internal/backup/archive"
+	"chronik/cmd/chronik/internal/cli"
+	"chronik/protocol/scram"
+	"chronik/protocol/text"
+)
+
+// Users are copied with what their cluster keeps of passwords, sealed by it, and rules as they
+// are. A copy without them is still one of all topics: whoever may not see them is told so.
+
+// leftOut tells people why something is not copied or restored, and returns err if that is no
+// reason to go on.
+func (p *Partitions) leftOut(what string, err error) error {
+	for _, e := range []error{kerr.ClusterAuthorizationFailed, kerr.SecurityDisabled, kerr.UnsupportedVersion, kerr.UnacceptableCredential, errNoKeys, cli.ErrNoACLs} {
+		if errors.Is(err, e) {
+			text.Fprintf(p.notes, "without %s: %s\n", what, cli.Sentence(err))
+			return nil
+		}
+	}
+	return err
+}
+
+var errNoKeys = errors.New("this cluster does not tell what it keeps of passwords")
+
+// users returns all users with their keys, nil if there are none.
+func (p *Partitions) users(ctx context.Context) (all []archive.User, err error) {
+	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+	req.UnknownTags.Set(scram.KeysTag, []byte{1})
+	resp, err := cli.RetryDial(ctx, func() (*kmsg.DescribeUserSCRAMCredentialsResponse, error) { return req.RequestWith(ctx, p.client) })
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		var said string
+		if resp != nil && resp.ErrorMessage != nil {
+			said = *resp.ErrorMessage
+		}
+		return nil, cli.KafkaError(err, said)
+	}
+	for _, u := range resp.Results {
+		for _, c := range u.CredentialInfos {
+			user := archive.User{Name: u.User, Mechanism: c.Mechanism, Iterations: c.Iterations}
+			c.UnknownTags.Each(func(tag uint32, value []byte) {
+				if tag == scram.KeysTag {
+					user.Keys = value
+				}
+			})
+			if user.Keys == nil {
+				return nil, errNoKeys
+			}
+			all = append(all, user)
+		}
+	}
+	return all, nil
+}
+
+// rules returns all ACLs, nil if there are none.
+func (p *Partitions) rules(ctx context.Context) (all []archive.Rule, err error) {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.ResourcePatternType, req.Operation, req.PermissionType = 1, 1, 1, 1 // any
+	acls, err := cli.DescribeACLs(ctx, p.client, req)
+	for _, a := range acls {
+		all = append(all, archive.Rule{
+			Type: int8(a.Type), Pattern: int8(a.Pattern), Name: a.Name, Principal: a.Principal, Host: a.Host, //nolint:gosec // they come from a byte
+			Operation: int8(a.Operation), Permission: int8(a.Permission), //nolint:gosec // likewise
+		})
+	}
+	return all, err
+}
+
+// secure adds users and ACLs to the backup.
+func (c *copier) secure(ctx context.Context) error {
+	served, err := c.serves(ctx, kmsg.DescribeUserSCRAMCredentials)
+	if err != nil || !served { // Such a release has neither users nor ACLs.
+		return err
+	}
+	if c.copy.Users, err = c.users(ctx); err != nil {
+		err = c.leftOut("users", err)
+	}
+	if err != nil {
+		return fmt.Errorf("users: %w", err)
+	}
+	if c.copy.Rules, err = c.rules(ctx); errors.Is(err, cli.ErrNoACLs) {
+		return nil // there is nothing to copy
+	} else if err != nil {
+		err = c.leftOut("rules", err)
+	}
+	return err
+}
+
+// secure brings back users that are missing, and rules.
+func (r *Restorer) secure(ctx context.Context) error {
+	if err := r.addUsers(ctx); err != nil {
+		if err := r.leftOut("users", err); err != nil {
+			return fmt.Errorf("users: %w", err)
+		}
+	}
+	if err := r.addRules(ctx); err != nil {
+		if err := r.leftOut("rules", err); err != nil {
+			return fmt.Errorf("rules: %w", err)
+		}
+	}
+	return nil
+}
+
+func (r *Restorer) addUsers(ctx context.Context) error {
+	if len(r.Copy.Users) == 0 {
+		return nil
+	}
+	there, err := cli.UsersOf(ctx, r.admin)
+	if err != nil {
+		return err
+	}
+	missing := slices.DeleteFunc(slices.Clone(r.Copy.Users), func(u archive.User) bool {
+		return slices.ContainsFunc(there, func(t cli.UserInfo) bool { return t.User == u.Name })
+	})
+	n := countUsers(missing)
+	for len(missing) > 0 {
+		// A request may name a user only once.
+		req, rest := kmsg.NewPtrAlterUserSCRAMCredentialsRequest(), []archive.User(nil)
+		for i, u := range missing {
+			if i > 0 && missing[i-1].Name == u.Name {
+				rest = append(rest, u)
+				continue
+			}
+			one := kmsg.NewAlterUserSCRAMCredentialsRequestUpsertion()
+			one.Name, one.Mechanism, one.Iterations = u.Name, u.Mechanism, u.Iterations
+			one.UnknownTags.Set(scram.KeysTag, u.Keys)
+			req.Upsertions = append(req.Upsertions, one)
+		}
+		resp, err := cli.RetryDial(ctx, func() (*kmsg.AlterUserSCRAMCredentialsResponse, error) { return req.RequestWith(ctx, r.client) })
+		if err != nil {
+			return cli.KafkaError(err, "")
+		}
+		for _, res := range resp.Results {
+			if err := cli.ACLError(res.ErrorCode, res.ErrorMessage); err != nil {
+				return fmt.Errorf("user %q: %w", res.User, err)
+			}
+		}
+		missing = rest
+	}
+	r.addedUsers = n
+	return nil
+}
+
+// rulesAtOnce is how many rules are added by one request.
+const rulesAtOnce = 1000
+
+func (r *Restorer) addRules(ctx context.Context) error {
+	for some := range slices.Chunk(r.Copy.Rules, rulesAtOnce) {
+		acls := make([]authz.ACL, len(some))
+		for i, a := range some {
+			acls[i] = authz.ACL{
+				Type: kmsg.ACLResourceType(a.Type), Pattern: kmsg.ACLResourcePatternType(a.Pattern), Name: a.Name, Principal: a.Principal, Host: a.Host,
+				Operation: kmsg.ACLOperation(a.Operation), Permission: kmsg.ACLPermissionType(a.Permission),
+			}
+		}
+		added, err := acl.CreateACLs(ctx, r.client, acls)
+		r.addedRules += len(added)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// countUsers returns how many users there are, of whom some log in by several mechanisms.
+func countUsers(all []archive.User) (n int) {
+	for i := range all {
+		if i == 0 || all[i-1].Name != all[i].Name {
+			n++
+		}
+	}
+	return n
+}

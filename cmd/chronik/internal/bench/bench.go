@@ -1,0 +1,404 @@
+// Package bench implements "chronik bench", the command line of package chronik/bench.
+package bench
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"chronik/bench"
+	"chronik/bench/nodes"
+	"chronik/bench/report"
+	"chronik/cmd/chronik/internal/cli"
+	"chronik/protocol/text"
+)
+
+// Command returns the bench command.
+func Command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "bench", Short: "Measure any Kafka broker, and verify what it did", GroupID: cli.GroupClient,
+		Long: `Measure any Kafka broker. Each workload creates a topic, verifies by reading back
+that every record is there once, in order, at its offset and with its content, and
+deletes the topic. A failed or lost record fails the run, and so does what cannot be
+measured honestly: a rate that was not reached, too few samples, a clock that was set.
+
+With --rate records are due at fixed times whether the server keeps up or not, and
+latency counts from then (no coordinated omission). Without, --concurrency records are
+kept under way, which shows the highest throughput.`,
+		Example: `  chronik bench produce --partitions 16 --record-size 1024 --duration 10s
+  chronik bench end-to-end --rate 5000 --json
+  chronik bench produce --server self --nodes 3 --html report.html
+  chronik bench report before.json after.json --html compare.html`,
+		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,
+	}
+	for _, w := range benchWorkloads {
+		cmd.AddCommand(newBenchWorkload(w.name, w.short, w.long))
+	}
+	cmd.AddCommand(newBenchReport())
+	return cmd
+}
+
+var benchWorkloads = []struct{ name, short, long string }{
+	{bench.Produce, "Write as fast as possible, or at a rate", "Write records, then read them back."},
+	{bench.Consume, "Read as fast as possible", "Write --preload records, then read them again and again. Latency is that of fetch\nrequests that brought records."},
+	{bench.EndToEnd, "Read at the tail what is written", "Write at --rate and read at the tail. Latency is from when a record was due to its\narrival at the consumer."},
+	{bench.Mixed, "Write while several consumers read everything", "Write at --rate while each of --consumers reads everything at the tail."},
+	{bench.ManyPartitions, "Write to 1,000 partitions in turn", "Write, each record to the next of many partitions."},
+	{bench.ManyClients, "Write with 64, 128 and 1,000 clients", "Write with many clients, each with --concurrency records of 256 bytes under way over\nall of them, at least one each. A sweep over --clients."},
+	{bench.CatchUp, "Write while a reader that is behind catches up", "Write at --rate alone, then beside readers of --preload records. Tells what the readers\ndo to the producers' latency."},
+	{bench.Failover, "Write while a node fails", "Write at --rate. After a third of the time the leader of partition 0 is broken: killed if\n--server started it, or by --fault-command, which finds its id in CHRONIK_NODE."},
+	{bench.PartitionSweep, "Write to 1 up to 10,000 partitions", "Write with each number of --partitions, each record to the next one."},
+	{bench.SizeSweep, "Write records of 64 bytes up to 256 KiB", "Write with each of the --record-size values."},
+}
+
+const benchJSONHelp = `
+
+--json prints an object with tool, label, started, machine, server, settings, notes and
+result (of a sweep: results, an array). A result holds records_per_second, mb_per_second,
+latency_ms (p50, p90, p99, p999, max, mean, samples), percentiles, series, server_usage,
+client_usage, verified, and what its workload adds: reads, catch_up, failover.`
+
+// benchFlags are those of all workloads.
+type benchFlags struct {
+	cli.ClientFlags
+	cfg          bench.Config
+	sizes        []string
+	topicConfigs []string
+	server       string
+	serverFlags  []string
+	nodes        int
+	dir          string
+	pids         []int
+	fault, heal  string
+	html, out    string
+}
+
+func newBenchWorkload(name, short, long string) *cobra.Command {
+	f := benchFlags{cfg: bench.Defaults(name)}
+	cmd := &cobra.Command{
+		Use: name, Short: short, Long: long + benchJSONHelp, Args: cli.Args(cobra.NoArgs),
+		Example: "  chronik bench " + name + "\n  chronik bench " + name + " --server self --duration 5s --json",
+		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+	}
+	f.Add(cmd, "print the report as JSON")
+	c, fl := &f.cfg, cmd.Flags()
+	for _, s := range c.Sizes {
+		f.sizes = append(f.sizes, s.String())
+	}
+	fl.StringVar(&c.Topic, "topic", "", "existing topic to use (default: one is created and deleted)")
+	fl.StringArrayVar(&f.topicConfigs, "topic-config", nil, "config KEY=VALUE of the created topic, may be repeated")
+	fl.BoolVar(&c.Keep, "keep", false, "do not delete the topic afterwards")
+	fl.IntSliceVarP(&c.Partitions, "partitions", "p", c.Partitions, "partitions of the created topic")
+	fl.IntVarP(&c.ReplicationFactor, "replication-factor", "r", c.ReplicationFactor, "replicas of the created topic (-1: the broker's default)")
+	fl.StringArrayVarP(&f.sizes, "record-size", "s", f.sizes, "value size in bytes: N, uniform:A-B, normal:MEAN,DEV, lognormal:MEDIAN,SIGMA or mix:N@WEIGHT,...")
+	fl.IntSliceVar(&c.Clients, "clients", c.Clients, "producing clients, each with connections of its own")
+	if c.Consumers > 0 {
+		fl.IntVar(&c.Consumers, "consumers", c.Consumers, "consuming clients")
+		fl.Int64Var(&c.Preload, "preload", c.Preload, "records that are written before the reading starts")
+	}
+	fl.Float64Var(&c.Rate, "rate", c.Rate, "records per second over all clients; 0: as many as --concurrency allows")
+	fl.IntVarP(&c.Concurrency, "concurrency", "c", c.Concurrency, "records under way over all clients, at least one for each")
+	fl.StringVar(&c.Acks, "acks", c.Acks, "who must have stored a record: all, 1 or 0")
+	fl.BoolVar(&c.Idempotent, "idempotent", c.Idempotent, "let the broker drop duplicates of retries; only with --acks all")
+	fl.StringVarP(&c.Compression, "compression", "z", c.Compression, "none, gzip, snappy, lz4 or zstd")
+	fl.StringVar(&c.Keys, "keys", c.Keys, "sticky (a batch per partition, 64 KiB at most), round-robin, random, or keys: sequential:N, uniform:N, zipf:N")
+	fl.StringVar(&c.Payload, "payload", c.Payload, "content: random, text or zeros")
+	fl.DurationVar(&c.Linger, "linger", c.Linger, "how long a client waits to fill a batch")
+	fl.IntVar(&c.BatchBytes, "batch-bytes", c.BatchBytes, "largest batch")
+	fl.DurationVar(&c.WarmUp, "warm-up", c.WarmUp, "time before anything counts")
+	fl.DurationVarP(&c.Duration, "duration", "d", c.Duration, "how long is measured; 0: until --records")
+	fl.Int64Var(&c.Records, "records", 0, "records to measure at most (default: no limit)")
+	fl.DurationVar(&c.Timeout, "timeout", c.Timeout, "how long the server may do nothing before the run is given up")
+	fl.Uint64Var(&c.Seed, "seed", 0, "seed of sizes, keys and content (default: random)")
+	fl.StringVar(&c.Label, "label", "", "name of the run in comparisons")
+	fl.StringVar(&f.server, "server", "", "start this chronik binary for the run, 'self' for this one, instead of --bootstrap")
+	fl.StringArrayVar(&f.serverFlags, "server-flag", nil, "further flag for --server, such as --server-flag=--tail-bytes=1GiB, may be repeated")
+	fl.IntVar(&f.nodes, "nodes", 1, "nodes that --server starts: 1, 3 or 5")
+	fl.StringVar(&f.dir, "server-dir", "", "`directory` where nodes of --server keep their data (default: the temporary directory)")
+	fl.IntSliceVar(&f.pids, "pid", nil, "processes of the server on this machine (default: those that listen at its addresses)")
+	if name == bench.Failover {
+		fl.StringVar(&f.fault, "fault-command", "", "shell command that breaks the node CHRONIK_NODE")
+		fl.StringVar(&f.heal, "heal-command", "", "shell command that mends it")
+	}
+	fl.StringVar(&f.html, "html", "", "write a report with plots to this `file`")
+	fl.StringVarP(&f.out, "out", "o", "", "write the JSON to this `file`, too")
+	return cmd
+}
+
+func (f *benchFlags) run(cmd *cobra.Command) (err error) {
+	ctx, stop := cli.UntilSignal(cmd.Context())
+	defer stop()
+	if err := f.configure(cmd); err != nil {
+		return err
+	}
+	live := newBenchProgress(cmd.ErrOrStderr(), cli.OnTerminal(cmd.ErrOrStderr()))
+	f.cfg.Progress, f.cfg.Log = live.tick, live.say
+	var r *report.Report
+	if f.server != "" {
+		r, err = f.withServer(ctx)
+	} else {
+		r, err = f.measure(ctx)
+	}
+	live.end()
+	if err != nil {
+		return err
+	}
+	return f.print(cmd.OutOrStdout(), r)
+}
+
+// configure checks the command line before anything is started.
+func (f *benchFlags) configure(cmd *cobra.Command) error {
+	f.cfg.Version = cli.Version
+	f.cfg.Sizes = nil
+	for _, s := range f.sizes {
+		d, err := bench.ParseSizes(s)
+		if err != nil {
+			return cli.Usagef("--%w", err)
+		}
+		f.cfg.Sizes = append(f.cfg.Sizes, d)
+	}
+	if f.cfg.Acks != "all" && f.cfg.Idempotent && cmd.Flags().Changed("idempotent") {
+		return cli.Usagef("--idempotent needs --acks all, not --acks %s", f.cfg.Acks)
+	}
+	pairs, err := cli.ParseTopicConfigs("--topic-config", f.topicConfigs)
+	if err != nil {
+		return err
+	}
+	f.cfg.TopicConfig = make(map[string]string)
+	for _, p := range pairs {
+		f.cfg.TopicConfig[p.Key] = p.Value
+	}
+	if f.server != "" && (f.Bootstrap != "" || f.Access.Given()) {
+		return cli.Usagef("only one of --server and --bootstrap can be used, with what belongs to it")
+	}
+	if f.nodes != 1 && f.nodes != 3 && f.nodes != 5 {
+		return cli.Usagef("--nodes must be 1, 3 or 5, not %d", f.nodes)
+	}
+	if f.server == "" {
+		client, err := f.Access.Client()
+		if err != nil {
+			return err
+		}
+		f.cfg.Client, f.cfg.Dial = client.Options(), client.Dial
+	}
+	if f.cfg.Bootstrap, err = f.Seeds(); err != nil {
+		return err
+	}
+	if f.fault != "" {
+		f.cfg.Fault = func(ctx context.Context, id int32) (string, error) { return f.fault, shell(ctx, f.fault, id) }
+	}
+	if f.heal != "" {
+		f.cfg.Heal = func(ctx context.Context) error { return shell(ctx, f.heal, -1) }
+	}
+	checked := f.cfg
+	if f.server != "" && checked.Fault == nil {
+		checked.Fault = func(context.Context, int32) (string, error) { return "", nil }
+	}
+	if err := checked.Validate(); err != nil {
+		return cli.WithHint(cmd, err)
+	}
+	return nil
+}
+
+// shell runs a command of the user, with a node's id in its environment.
+func shell(ctx context.Context, command string, id int32) error {
+	c := exec.CommandContext(ctx, "sh", "-c", command)
+	c.Env = append(os.Environ(), fmt.Sprintf("CHRONIK_NODE=%d", id))
+	if out, err := c.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", command, err, strings.TrimSpace(string(out)))
+	}
+	return nil
+}
+
+func (f *benchFlags) measure(ctx context.Context) (*report.Report, error) {
+	f.cfg.Server.Pids = f.pids
+	r, err := bench.Run(ctx, f.cfg)
+	if u := (*bench.UnreachableError)(nil); errors.As(err, &u) {
+		return nil, f.Unreachable(strings.Join(f.cfg.Bootstrap, ","), u.Err)
+	}
+	return r, err
+}
+
+// withServer measures nodes that are started for the run.
+func (f *benchFlags) withServer(ctx context.Context) (_ *report.Report, err error) {
+	binary := f.server
+	if binary == "self" {
+		if binary, err = os.Executable(); err != nil {
+			return nil, err
+		}
+	}
+	c, err := nodes.Start(ctx, nodes.Options{Binary: binary, Nodes: f.nodes, Dir: f.dir, Flags: f.serverFlags})
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, c.Close()) }()
+	f.cfg.Bootstrap, f.cfg.Pids, f.pids = c.Bootstrap(), c.Pids, c.Pids()
+	f.cfg.Server.Software = softwareOf(ctx, binary)
+	if len(f.serverFlags) > 0 {
+		f.cfg.Server.Settings = map[string]string{"flags": strings.Join(f.serverFlags, " ")}
+	}
+	if f.cfg.Workload == bench.Failover && f.cfg.Fault == nil {
+		f.cfg.Fault, f.cfg.Heal = c.Kill, c.Restart
+	}
+	return f.measure(ctx)
+}
+
+// softwareOf returns what a binary says of its version.
+func softwareOf(ctx context.Context, binary string) string {
+	out, err := exec.CommandContext(ctx, binary, "version").Output()
+	if err != nil {
+		return ""
+	}
+	line, _, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
+	return line
+}
+
+func (f *benchFlags) print(out io.Writer, r *report.Report) error {
+	if f.out != "" {
+		if err := writeFile(f.out, func(w io.Writer) error { return cli.PrintJSON(w, r) }); err != nil {
+			return err
+		}
+	}
+	if f.html != "" {
+		if err := writeFile(f.html, func(w io.Writer) error { return report.HTML(w, []*report.Report{r}) }); err != nil {
+			return err
+		}
+	}
+	if f.JSON {
+		return cli.PrintJSON(out, r)
+	}
+	printBench(out, r)
+	return nil
+}
+
+// printBench prints a report as a table with remarks.
+func printBench(out io.Writer, r *report.Report) {
+	w := cli.NewTable(out, report.Columns...)
+	for _, row := range r.Rows() {
+		cells := make(table.Row, len(row))
+		for i, c := range row {
+			cells[i] = c
+		}
+		w.AppendRow(cells)
+	}
+	w.Render()
+	for _, s := range r.Remarks() {
+		text.Fprintf(out, "%s\n", s)
+	}
+}
+
+func writeFile(path string, write func(io.Writer) error) error {
+	file, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(write(file), file.Close())
+}
+
+// benchProgress shows what a run does: on a terminal one line that changes,
+// elsewhere nothing.
+type benchProgress struct {
+	out  io.Writer
+	live bool
+
+	mu   sync.Mutex // steps and ticks come from different goroutines
+	wide int
+}
+
+func newBenchProgress(out io.Writer, live bool) *benchProgress {
+	return &benchProgress{out: out, live: live}
+}
+
+func (p *benchProgress) tick(t report.Tick) {
+	line := fmt.Sprintf("%4.0fs  %s records/s  %.1f MB/s  p50 %s  p99 %s  p99.9 %s ms", t.Second, report.Thousands(t.RecordsPerSecond), t.MBPerSecond, report.Ms(t.P50), report.Ms(t.P99), report.Ms(t.P999))
+	if t.ServerRSSMB > 0 {
+		line += fmt.Sprintf("  server %.2f cores, %.0f MB", t.ServerCores, t.ServerRSSMB)
+	}
+	if !t.Measured {
+		line += "  (not measured)"
+	}
+	p.show(line)
+}
+
+func (p *benchProgress) say(s string) {
+	if !p.live {
+		return
+	}
+	p.end()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	fmt.Fprintln(p.out, s)
+}
+
+func (p *benchProgress) show(line string) {
+	if !p.live {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	fmt.Fprintf(p.out, "\r%-*s", p.wide, line)
+	p.wide = len(line)
+}
+
+// end leaves the line that changes.
+func (p *benchProgress) end() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.live && p.wide > 0 {
+		fmt.Fprintf(p.out, "\r%*s\r", p.wide, "")
+		p.wide = 0
+	}
+}
+
+func newBenchReport() *cobra.Command {
+	var html string
+	cmd := &cobra.Command{
+		Use: "report FILE...", Short: "Compare the JSON of runs", Args: cli.Args(cobra.MinimumNArgs(1)),
+		Long: `Read reports that workloads wrote with --out or --json, print them as tables, and
+write a page that compares them in plots. The page needs no network.`,
+		Example: `  chronik bench report before.json after.json --html compare.html`,
+		RunE: func(cmd *cobra.Command, files []string) error {
+			var all []*report.Report
+			for _, file := range files {
+				r, err := readReport(file)
+				if err != nil {
+					return err
+				}
+				all = append(all, r)
+				text.Fprintf(cmd.OutOrStdout(), "%s (%s)\n", r.Title(), file)
+				printBench(cmd.OutOrStdout(), r)
+			}
+			if html == "" {
+				return nil
+			}
+			return writeFile(html, func(w io.Writer) error { return report.HTML(w, all) })
+		},
+	}
+	cmd.Flags().StringVar(&html, "html", "", "write a page with plots to this `file`")
+	return cmd
+}
+
+func readReport(file string) (*report.Report, error) {
+	raw, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	r := &report.Report{}
+	if err := json.Unmarshal(raw, r); err != nil {
+		return nil, fmt.Errorf("%s is not a report of chronik bench: %w", file, err)
+	}
+	if len(r.All()) == 0 || slices.ContainsFunc(r.All(), func(res report.Result) bool { return res.Workload == "" }) {
+		return nil, fmt.Errorf("%s is not a report of chronik bench: it has no results", file)
+	}
+	return r, nil
+}

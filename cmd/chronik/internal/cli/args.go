@@ -1,0 +1,84 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"chronik/protocol/text"
+)
+
+// Ids of the groups that the root's help lists commands in.
+const (
+	GroupNode   = "node"
+	GroupClient = "client"
+)
+
+// Args turns cobra's argument errors into usage errors.
+func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, a []string) error {
+		if err := check(cmd, a); err != nil {
+			return WithHint(cmd, err)
+		}
+		return nil
+	}
+}
+
+// OneArg asks for exactly one argument, which what names in an error. An empty one, as
+// from a shell's variable that is not set, is missing.
+func OneArg(what string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, a []string) error {
+		switch {
+		case len(a) == 0, len(a) == 1 && a[0] == "":
+			return WithHint(cmd, fmt.Errorf("%s is missing", what))
+		case len(a) == 1:
+			return nil
+		}
+		return WithHint(cmd, fmt.Errorf("one %s expected, not %d: %s", what, len(a), strings.Join(a, " ")))
+	}
+}
+
+// NoSubcommand refuses the arguments of a command that only has subcommands:
+// they name none of them.
+func NoSubcommand(cmd *cobra.Command, a []string) error {
+	if len(a) == 0 {
+		return nil
+	}
+	err := fmt.Errorf("there is no command %q", cmd.CommandPath()+" "+a[0])
+	cmd.SuggestionsMinimumDistance = 2
+	if near := cmd.SuggestionsFor(a[0]); len(near) > 0 {
+		err = fmt.Errorf("%w, did you mean %q?", err, near[0])
+	}
+	return WithHint(cmd, err)
+}
+
+// NeedSubcommand runs when a subcommand is missing.
+func NeedSubcommand(cmd *cobra.Command, _ []string) error {
+	cmd.SetOut(cmd.ErrOrStderr())
+	if err := cmd.Help(); err != nil {
+		return err
+	}
+	return &UsageError{Err: fmt.Errorf("%s needs a command", cmd.CommandPath())}
+}
+
+// FlagError explains a mistake in a flag.
+func FlagError(cmd *cobra.Command, err error) error {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		var names []string
+		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
+		if near := text.Nearest(unknown.GetSpecifiedName(), names); near != "" && unknown.GetSpecifiedShortnames() == "" {
+			err = fmt.Errorf("%w, did you mean --%s?", err, near)
+		}
+	} else if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
+		err = fmt.Errorf("--%s: %w", invalid.GetFlag().Name, invalid.Unwrap())
+	}
+	return WithHint(cmd, err)
+}
+
+// WithHint makes err a usage error that says where the help is.
+func WithHint(cmd *cobra.Command, err error) error {
+	return &UsageError{Err: fmt.Errorf("%w (see '%s --help')", err, cmd.CommandPath())}
+}

@@ -1,0 +1,202 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/actors/runtime"
+	"chronik/cmd/chronik/internal/access"
+	"chronik/protocol/text"
+)
+
+const (
+	DefaultBootstrap = "127.0.0.1:9092"
+	DefaultPort      = "9092"
+
+	// clientID is what brokers know the commands by.
+	clientID = "chronik-cli"
+	// ConnectTimeout bounds how long a command looks for a broker.
+	ConnectTimeout = 10 * time.Second
+	// adminTimeout bounds the requests of one administrative command.
+	adminTimeout = 30 * time.Second
+	// hangTimeout is how long a broker may take for an administrative request, beyond what the
+	// request allows it, before another one is asked that can answer as well.
+	hangTimeout = 3 * time.Second
+	// ReachPause is the time between two attempts to reach a broker.
+	ReachPause = 100 * time.Millisecond
+)
+
+// ClientFlags are what every command that speaks Kafka has.
+type ClientFlags struct {
+	Bootstrap string
+	JSON      bool
+	Access    AccessFlags
+}
+
+func (f *ClientFlags) Add(cmd *cobra.Command, jsonUsage string) {
+	cmd.Flags().StringVarP(&f.Bootstrap, "bootstrap", "b", "", "brokers to connect to, HOST[:PORT],... (or CHRONIK_BOOTSTRAP; default "+DefaultBootstrap+")")
+	cmd.Flags().BoolVar(&f.JSON, "json", false, jsonUsage)
+	f.Access.add(cmd)
+}
+
+// Brokers returns the address list: the flag, or else the variable, or else that of the
+// file with the client's settings, or else the default.
+func (f *ClientFlags) Brokers() string {
+	return cmp.Or(f.Bootstrap, os.Getenv(EnvPrefix+"BOOTSTRAP"), f.Access.settings[access.Bootstrap], DefaultBootstrap)
+}
+
+// Seeds returns the addresses to connect to, each with a port.
+func (f *ClientFlags) Seeds() ([]string, error) {
+	seeds, err := Addresses(f.Brokers(), DefaultPort)
+	if err != nil {
+		return nil, Usagef("--bootstrap: %w", err)
+	}
+	return seeds, nil
+}
+
+// Connect returns a client for a cluster of which a broker has answered.
+func (f *ClientFlags) Connect(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
+	client, err := f.Access.Client()
+	if err != nil {
+		return nil, err
+	}
+	seeds, err := f.Seeds()
+	if err != nil {
+		return nil, err
+	}
+	opts = append(client.Options(), opts...)
+	// A client asks its seeds one after the other, each for as long as it may take. So it gets
+	// one that answers, and learns of the others from it.
+	seed, err := firstToAnswer(ctx, seeds, client.Options())
+	if err != nil {
+		return nil, f.Unreachable(f.Brokers(), err)
+	}
+	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seed), kgo.ClientID(clientID)}, opts...)...)
+}
+
+// firstToAnswer returns the broker that answers first: one that hangs must not hold up the
+// others. The error is that of the last one that failed.
+func firstToAnswer(ctx context.Context, seeds []string, opts []kgo.Opt) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
+	defer cancel()
+	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.ClientID(clientID)}, opts...)...)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	type outcome struct {
+		seed string
+		err  error
+	}
+	outcomes := make(chan outcome, len(seeds))
+	for i, b := range c.SeedBrokers() {
+		go func() {
+			req := kmsg.NewPtrMetadataRequest()
+			req.Topics = []kmsg.MetadataRequestTopic{} // only the brokers
+			_, err := b.Request(ctx, req)
+			outcomes <- outcome{seeds[i], err}
+		}()
+	}
+	for range seeds {
+		o := <-outcomes
+		if o.err == nil {
+			return o.seed, nil
+		}
+		err = o.err
+	}
+	return "", err
+}
+
+// WithAdmin calls fn with a client for administrative requests and a context
+// that bounds them.
+func (f *ClientFlags) WithAdmin(cmd *cobra.Command, fn func(context.Context, *kadm.Client) error) error {
+	ctx, cancel := context.WithTimeout(cmd.Context(), adminTimeout)
+	defer cancel()
+	c, err := f.Connect(ctx, kgo.RequestTimeoutOverhead(hangTimeout))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return fn(ctx, kadm.NewClient(c))
+}
+
+// RetryDial repeats a request that found nobody to talk to: a broker that has died is
+// named by the others for some seconds. What did not connect was not sent, so that
+// the request may be one that changes something.
+func RetryDial[T any](ctx context.Context, request func() (T, error)) (T, error) {
+	for {
+		result, err := request()
+		if dial, ok := errors.AsType[*net.OpError](err); !ok || dial.Op != "dial" {
+			return result, err
+		}
+		if runtime.Sleep(ctx, ReachPause) != nil {
+			return result, err
+		}
+	}
+}
+
+// WithClient calls fn with a client and a context that bounds its requests.
+func (f *ClientFlags) WithClient(cmd *cobra.Command, fn func(context.Context, *kgo.Client) error) error {
+	ctx, cancel := context.WithTimeout(cmd.Context(), adminTimeout)
+	defer cancel()
+	c, err := f.Connect(ctx, kgo.RequestTimeoutOverhead(hangTimeout))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return fn(ctx, c)
+}
+
+// PrintDeleted prints the names of what is gone.
+func (f *ClientFlags) PrintDeleted(cmd *cobra.Command, kind string, names []string) error {
+	if f.JSON {
+		return PrintJSON(cmd.OutOrStdout(), map[string]any{"deleted": names})
+	}
+	for _, name := range names {
+		if _, err := text.Fprintf(cmd.OutOrStdout(), "deleted %s %s\n", kind, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Unreachable explains why no broker answered.
+func (f *ClientFlags) Unreachable(bootstrap string, err error) error {
+	if why := f.Access.refusal(err); why != "" {
+		return fmt.Errorf("no broker at %s takes the connection: %s", bootstrap, why)
+	}
+	var errno syscall.Errno
+	switch {
+	case errors.As(err, &errno):
+		err = errno
+	case errors.Is(err, context.DeadlineExceeded):
+		err = fmt.Errorf("no answer within %v", ConnectTimeout)
+	}
+	return fmt.Errorf("no broker can be reached at %s: %w; is it running, and is --bootstrap right?", bootstrap, err)
+}
+
+// WithTransactionClient is withClient for commands that need transactions.
+func (f *ClientFlags) WithTransactionClient(cmd *cobra.Command, fn func(context.Context, *kgo.Client) error) error {
+	return f.WithClient(cmd, func(ctx context.Context, c *kgo.Client) error {
+		if err := RequireTransactions(ctx, c); err != nil {
+			return err
+		}
+		return fn(ctx, c)
+	})
+}
+
+// WithTransactions is withAdmin for commands that need transactions.
+func (f *ClientFlags) WithTransactions(cmd *cobra.Command, fn func(context.Context, *kadm.Client) error) error {
+	return f.WithTransactionClient(cmd, func(ctx context.Context, c *kgo.Client) error { return fn(ctx, kadm.NewClient(c)) })
+}

@@ -1,0 +1,47 @@
+package cli
+
+import (
+	"bufio"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"chronik/protocol/text"
+)
+
+// YesFlag is the --yes of commands that delete.
+type YesFlag struct{ yes bool }
+
+func (f *YesFlag) AddYes(cmd *cobra.Command) {
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask")
+}
+
+// ConfirmDelete has the user confirm the deletion of what, in full words all,
+// unless --yes was given. Where nobody can be asked that is an error.
+func (f *YesFlag) ConfirmDelete(cmd *cobra.Command, what, all string) error {
+	return f.Confirm(cmd, deletion, what, all)
+}
+
+// act is something that the user has to confirm.
+type act struct{ question, doing, done string }
+
+var (
+	deletion = act{"Delete", "deleting", "deleted"}
+	Aborting = act{"Abort", "aborting", "aborted"}
+)
+
+func (f *YesFlag) Confirm(cmd *cobra.Command, a act, what, all string) error {
+	if f.yes {
+		return nil
+	}
+	if !OnTerminal(cmd.InOrStdin()) {
+		return Usagef("%s %s needs --yes, because nobody can be asked here", a.doing, what)
+	}
+	text.Fprintf(cmd.ErrOrStderr(), "%s %s? [y/N] ", a.question, all)
+	line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
+	if answer := strings.ToLower(strings.TrimSpace(line)); err != nil || answer != "y" && answer != "yes" {
+		return fmt.Errorf("nothing was %s", a.done)
+	}
+	return nil
+}

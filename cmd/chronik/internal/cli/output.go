@@ -1,0 +1,167 @@
+package cli
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	pretty "github.com/jedib0t/go-pretty/v6/text"
+	"github.com/mattn/go-isatty"
+
+	"chronik/protocol/text"
+)
+
+// OnTerminal tells if a command's input or output is a person's terminal.
+func OnTerminal(stream any) bool {
+	if r, ok := stream.(interface{ Unwrap() io.Writer }); ok {
+		stream = r.Unwrap()
+	}
+	f, ok := stream.(*os.File)
+	return ok && isatty.IsTerminal(f.Fd())
+}
+
+// PrintJSON prints v on lines of its own, indented.
+func PrintJSON(out io.Writer, v any) error {
+	enc := NewEncoder(out)
+	enc.SetIndent("", "  ")
+	return enc.Encode(v)
+}
+
+// NewEncoder returns an encoder that prints one JSON value per line and leaves
+// <, > and & as they are.
+func NewEncoder(out io.Writer) *json.Encoder {
+	enc := json.NewEncoder(out)
+	enc.SetEscapeHTML(false)
+	return enc
+}
+
+// TextOf returns bytes for a JSON string: nil stays nil, and bytes that are not
+// UTF-8 become base64, which encoding says.
+func TextOf(b []byte) (s *string, encoding string) {
+	if b == nil {
+		return nil, ""
+	}
+	v := string(b)
+	if !utf8.Valid(b) {
+		v, encoding = base64.StdEncoding.EncodeToString(b), "base64"
+	}
+	return &v, encoding
+}
+
+// NewTable returns a table for out, without lines. Columns of numbers are
+// aligned to the right.
+func NewTable(out io.Writer, header ...string) table.Writer {
+	w := table.NewWriter()
+	w.SetOutputMirror(out)
+	row := make(table.Row, len(header))
+	for i, h := range header {
+		row[i] = h
+	}
+	w.AppendHeader(row)
+	style := table.StyleDefault
+	style.Options = table.OptionsNoBordersAndSeparators
+	style.Format.Header = pretty.FormatUpper
+	style.Box.PaddingLeft = ""
+	style.Box.PaddingRight = "  "
+	w.SetStyle(style)
+	w.SuppressTrailingSpaces()
+	return shownTable{w}
+}
+
+// shownTable is a table whose cells may come from others.
+type shownTable struct{ table.Writer }
+
+// AppendRow implements table.Writer.
+func (t shownTable) AppendRow(row table.Row, config ...table.RowConfig) {
+	t.Writer.AppendRow(text.Shown(row), config...)
+}
+
+// JoinInts prints node or partition numbers compactly: 0-3,7.
+func JoinInts(ns []int32) string {
+	if len(ns) == 0 {
+		return "-"
+	}
+	ns = slices.Sorted(slices.Values(ns))
+	var b strings.Builder
+	for i := 0; i < len(ns); {
+		j := i
+		for j+1 < len(ns) && ns[j+1] == ns[j]+1 {
+			j++
+		}
+		if b.Len() > 0 {
+			b.WriteByte(',')
+		}
+		switch j {
+		case i:
+			fmt.Fprintf(&b, "%d", ns[i])
+		case i + 1:
+			fmt.Fprintf(&b, "%d,%d", ns[i], ns[j])
+		default:
+			fmt.Fprintf(&b, "%d-%d", ns[i], ns[j])
+		}
+		i = j + 1
+	}
+	return b.String()
+}
+
+// OrEmpty makes a nil slice an empty one, which JSON prints as [].
+func OrEmpty[T any](s []T) []T {
+	if s == nil {
+		return []T{}
+	}
+	return s
+}
+
+// timestampLayout is RFC 3339 with milliseconds, which is what Kafka keeps.
+const timestampLayout = "2006-01-02T15:04:05.000Z07:00"
+
+// TimestampOf returns a record's or batch's timestamp in milliseconds since
+// 1970 as text, nil if it has none.
+func TimestampOf(milli int64) *string {
+	if milli < 0 {
+		return nil
+	}
+	s := time.UnixMilli(milli).UTC().Format(timestampLayout)
+	return &s
+}
+
+func OrNone(s string) string {
+	if s == "" {
+		return "-"
+	}
+	return s
+}
+
+// NoTimestamp is that of a record that has none.
+var NoTimestamp = time.UnixMilli(-1)
+
+// LastMilli is the last time that the client library writes as it is, in the year 2262.
+const LastMilli = math.MaxInt64 / 1_000_000
+
+// Count prints a number with its noun.
+func Count[T int | int64](n T, noun string) string {
+	plural := "s"
+	switch {
+	case n == 1:
+		plural = ""
+	case strings.HasSuffix(noun, "ch"):
+		plural = "es"
+	}
+	return fmt.Sprintf("%d %s%s", n, noun, plural)
+}
+
+// OrDash returns what p points to, or a dash for the table.
+func OrDash[T any](p *T) any {
+	if p == nil {
+		return "-"
+	}
+	return *p
+}

@@ -1,0 +1,102 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"chronik/protocol/adminapi"
+)
+
+// reportEvery is how often long work says how far it is where nobody watches a terminal.
+const reportEvery = 30 * time.Second
+
+// Progress shows how far long work is: on a terminal in a line that stays up to date, else in a
+// line now and then.
+type Progress struct {
+	out   io.Writer
+	live  bool
+	shown bool      // there is a line to clear
+	last  time.Time // when something was said
+}
+
+func NewProgress(out io.Writer) *Progress {
+	return &Progress{out: out, live: OnTerminal(out), last: time.Now()}
+}
+
+// Due tells if it is worth finding out how far the work is.
+func (f *Progress) Due() bool { return f.live || time.Since(f.last) >= reportEvery }
+
+func (f *Progress) Show(line string) {
+	switch {
+	case line == "":
+		f.Clear()
+		return
+	case f.live:
+		fmt.Fprintf(f.out, "\r%s\x1b[K", line)
+		f.shown = true
+	default:
+		fmt.Fprintln(f.out, line)
+	}
+	f.last = time.Now()
+}
+
+// Clear makes room for other output.
+func (f *Progress) Clear() {
+	if f.shown {
+		fmt.Fprintf(f.out, "\r\x1b[K")
+		f.shown = false
+	}
+}
+
+// During shows for how long some work lasts that does not tell how far it is.
+func During(out io.Writer, what string, work func() error) error {
+	far, begin, done := NewProgress(out), time.Now(), make(chan error, 1)
+	go func() { done <- work() }()
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for {
+		select {
+		case err := <-done:
+			far.Clear()
+			return err
+		case <-tick.C:
+			if far.Due() {
+				far.Show(fmt.Sprintf("%s, for %v", what, time.Since(begin).Round(time.Second)))
+			}
+		}
+	}
+}
+
+func underWay(c *adminapi.Cluster) string {
+	var parts []string
+	add := func(n int, what string, done, total int64) {
+		if n == 0 {
+			return
+		}
+		part := Count(n, what) + " on the way"
+		if total > 0 {
+			part += fmt.Sprintf(", %d of %d MiB (%d %%)", done>>20, total>>20, 100*done/total)
+		}
+		parts = append(parts, part)
+	}
+	var n int
+	var done, total int64
+	for i := range c.Shards {
+		for _, r := range c.Shards[i].Replicas {
+			if r.Fill != nil {
+				n, done, total = n+1, done+r.Fill.BytesDone, total+r.Fill.BytesTotal
+			}
+		}
+	}
+	add(n, "replica", done, total)
+	done, total = 0, 0
+	for _, m := range c.Moves {
+		if m.BytesDone != nil && m.BytesTotal != nil {
+			done, total = done+*m.BytesDone, total+*m.BytesTotal
+		}
+	}
+	add(len(c.Moves), "partition", done, total)
+	return strings.Join(parts, "; ")
+}

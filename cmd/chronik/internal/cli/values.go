@@ -1,0 +1,190 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"chronik/protocol/text"
+)
+
+// exactFlags are those whose every character counts.
+var exactFlags = []string{"key-separator", "format", "group", "fault-command", "heal-command"}
+
+// typed is a flag's value that is read as people type it: it brings that into the form which
+// the flag's own type knows.
+type typed struct {
+	pflag.Value
+	read func(string) (string, error)
+}
+
+// Set implements pflag.Value.
+func (v *typed) Set(s string) error {
+	s, err := v.read(s)
+	if err != nil {
+		return err
+	}
+	return v.Value.Set(s)
+}
+
+// IsBoolFlag tells pflag that a switch needs no value.
+func (v *typed) IsBoolFlag() bool { return v.Type() == "bool" }
+
+// ReadAsTyped has all flags of a command, and of those below it, read as people type them.
+func ReadAsTyped(cmd *cobra.Command) {
+	TypedFlags(cmd.Flags())
+	for _, sub := range cmd.Commands() {
+		ReadAsTyped(sub)
+	}
+}
+
+// TypedFlags does so for a set of flags, whose variables and keys are read in the same way.
+func TypedFlags(flags *pflag.FlagSet) {
+	flags.VisitAll(func(f *pflag.Flag) {
+		read := readerOf(f)
+		if read == nil {
+			return
+		}
+		if f.DefValue == "0s" || f.DefValue == "[]" {
+			f.DefValue = "" // the help does not show it, as for other types' zero
+		}
+		f.Value = &typed{f.Value, read}
+	})
+}
+
+// readerOf returns how a flag's text is read, nil if its type does it. What the help calls a
+// value says what a string is.
+func readerOf(f *pflag.Flag) func(string) (string, error) {
+	if f.Name == "super-users" {
+		return principalList
+	}
+	switch f.Value.Type() {
+	case "bool":
+		return As(text.Bool, strconv.FormatBool)
+	case "duration":
+		return As(text.Duration, time.Duration.String)
+	case "intSlice", "int32Slice", "uintSlice", "stringSlice":
+		return As(text.List, Joined)
+	case "int", "int16", "int32", "int64", "uint", "uint64":
+		if strings.HasSuffix(f.Name, "-bytes") {
+			return As(text.Size, func(n int64) string { return strconv.FormatInt(n, 10) })
+		}
+		return wholeNumber
+	case "string":
+		if slices.Contains(exactFlags, f.Name) {
+			return nil
+		}
+		switch name, _ := pflag.UnquoteUsage(f); name {
+		case "file", "directory":
+			return text.Path
+		case "address":
+			return func(s string) (string, error) { return text.Address(s, "") }
+		}
+		return text.Word
+	}
+	return nil
+}
+
+// As returns a reader that writes what another one has read in the form of the flag's type.
+func As[T any](read func(string) (T, error), write func(T) string) func(string) (string, error) {
+	return func(s string) (string, error) {
+		v, err := read(s)
+		if err != nil {
+			return "", err
+		}
+		return write(v), nil
+	}
+}
+
+// Addresses reads a list of HOST[:PORT].
+func Addresses(list, defaultPort string) ([]string, error) {
+	all, err := text.List(list)
+	if err != nil {
+		return nil, err
+	}
+	if len(all) == 0 {
+		return nil, fmt.Errorf("%q has an empty address and no other", list)
+	}
+	for i := range all {
+		if all[i], err = text.Address(all[i], defaultPort); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+func Joined(list []string) string { return strings.Join(list, ",") }
+
+// wholeNumber reads a number as people count: zeros before it do not make it octal.
+func wholeNumber(s string) (string, error) {
+	word, err := text.Word(s)
+	if err != nil {
+		return "", err
+	}
+	sign, digits := "", word
+	if strings.HasPrefix(word, "-") || strings.HasPrefix(word, "+") {
+		sign, digits = word[:1], word[1:]
+	}
+	if _, err := strconv.ParseInt(digits, 10, 64); err == nil {
+		word = sign + cmp.Or(strings.TrimLeft(digits, "0"), "0")
+	} else if _, err := strconv.ParseInt(word, 0, 64); errors.Is(err, strconv.ErrSyntax) {
+		return "", fmt.Errorf("%q is not a whole number", s)
+	}
+	return word, nil
+}
+
+// Detached finds a switch that is followed by its value, as in --chaos false: the value would
+// be taken for an argument.
+func Detached(cmd *cobra.Command, args []string) error {
+	for i, arg := range args[:max(0, len(args)-1)] {
+		name, long := strings.CutPrefix(arg, "--")
+		if arg == "--" {
+			return nil
+		}
+		f := cmd.Flags().Lookup(name)
+		if !long || f == nil || f.Value.Type() != "bool" {
+			continue
+		}
+		if value := strings.ToLower(args[i+1]); value == "true" || value == "false" {
+			return WithHint(cmd, fmt.Errorf("the value of --%s stands after an equals sign: --%s=%s", name, name, value))
+		}
+	}
+	return nil
+}
+
+// IsRemote tells if addr may be on another machine.
+func IsRemote(addr string) bool {
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil || host == "localhost" {
+		return false // broker.Config.Validate says what is wrong with it
+	}
+	ip, err := netip.ParseAddr(host)
+	return err != nil || !ip.IsLoopback()
+}
+
+// EnvPrefix begins the name of every variable that the program reads.
+const EnvPrefix = "CHRONIK_"
+
+// Pair is a KEY=VALUE of the command line.
+type Pair struct{ Key, Value string }
+
+func ParsePairs(flag string, args []string) ([]Pair, error) {
+	var pairs []Pair
+	for _, a := range args {
+		k, v, ok := strings.Cut(a, "=")
+		if !ok || k == "" {
+			return nil, Usagef("%s %q is not KEY=VALUE", flag, a)
+		}
+		pairs = append(pairs, Pair{k, v})
+	}
+	return pairs, nil
+}

@@ -1,0 +1,297 @@
+// Package consume implements "chronik consume".
+package consume
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"chronik/cmd/chronik/internal/cli"
+	"chronik/protocol/text"
+)
+
+type ConsumeFlags struct {
+	cli.ClientFlags
+	FromBeginning, untilEnd bool
+	Offset                  int64
+	HasOffset               bool
+	untilOffset             int64
+	hasUntilOffset          bool
+	untilTime               string
+	end                     endPoint
+	Partitions              []int32
+	FromTime, group, format string
+	maxMessages             int64
+	readCommitted           bool
+}
+
+// Command returns the consume command.
+func Command() *cobra.Command {
+	var f ConsumeFlags
+	cmd := &cobra.Command{
+		Use: "consume TOPIC...", Short: "Print records", GroupID: cli.GroupClient,
+		Long: `Print the records of topics: their values, one per line, or what --format or
+--json say. Without other flags the records that arrive from now on are printed
+until Ctrl-C; with --until-end those that are there now. --until-offset and
+--until-time end before that record in each partition.
+
+A name with * for any text or ? for any character stands for all topics that it
+fits, also for those that come later. A topic that is not there yet is waited for
+and read from its beginning, except with --until-end.
+
+With --group the group's committed offsets say where to begin; the flags for the
+beginning count for partitions where it has not committed. What was printed is
+committed, at the end as well, and the group is left. Without --group the
+partitions that the topic has at the start are read.
+
+On a terminal control characters are shown, not obeyed; files and pipes get every byte.
+
+--json prints one object per line with topic, partition, offset, timestamp (RFC
+3339, UTC, null if the record has none), key, value (null if absent) and headers
+(an array of key, value). Bytes that are not UTF-8 are base64, marked by a field
+key_encoding or value_encoding that says "base64".
+
+--format takes a layout with %t topic, %p partition, %o offset, %k key, %v value,
+%d timestamp in milliseconds or %d{go#2006-01-02 15:04:05#}, %h{ %k=%v } headers,
+%K and %V lengths, %% and the escapes \t \n \xNN. It ends no lines by itself.`,
+		Example: `  chronik consume orders --from-beginning --until-end
+  chronik consume orders --from-time 10m --json | jq -r .value
+  chronik consume orders --offset -5 --until-end --format '%p:%o %k=%v\n'
+  chronik consume orders --partition 3 --offset 1200 --max-messages 10
+  chronik consume orders --from-time 2026-01-31T08:00:00Z --until-time 2026-01-31T09:00:00Z
+  chronik consume 'orders.*' payments --format '%t %v\n'
+  chronik consume orders --group billing`,
+		Args: someArgs("topic name"),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			f.HasOffset, f.hasUntilOffset = cmd.Flags().Changed("offset"), cmd.Flags().Changed("until-offset")
+			return f.run(cmd, a)
+		},
+	}
+	f.Add(cmd, "print one JSON object per record")
+	fl := cmd.Flags()
+	fl.BoolVarP(&f.FromBeginning, "from-beginning", "B", false, "start at the first record")
+	fl.Int64VarP(&f.Offset, "offset", "o", 0, "start at this offset; -N starts N records before the end")
+	fl.StringVarP(&f.FromTime, "from-time", "t", "", "start at a time: RFC 3339, or a duration ago such as 10m")
+	fl.Int32SliceVarP(&f.Partitions, "partition", "p", nil, "read only these partitions")
+	fl.BoolVarP(&f.untilEnd, "until-end", "e", false, "stop at the end that the topic has now; start at the beginning unless told otherwise")
+	fl.Int64Var(&f.untilOffset, "until-offset", 0, "stop before this offset; -N stops N records before the end; start as with --until-end")
+	fl.StringVar(&f.untilTime, "until-time", "", "stop before the first record of this time, given as for --from-time; start as with --until-end")
+	fl.Int64VarP(&f.maxMessages, "max-messages", "n", 0, "stop after this many records")
+	fl.StringVarP(&f.group, "group", "g", "", "read as a member of this group and commit")
+	fl.StringVarP(&f.format, "format", "f", `%v\n`, "layout of a record")
+	fl.BoolVar(&f.readCommitted, "read-committed", false, "leave out records of open and aborted transactions")
+	return cmd
+}
+
+// check refuses flags that contradict each other.
+func (f *ConsumeFlags) check(cmd *cobra.Command) error {
+	starts := 0
+	for _, given := range []bool{f.FromBeginning, f.HasOffset, f.FromTime != ""} {
+		if given {
+			starts++
+		}
+	}
+	ends := 0
+	for _, given := range []bool{f.untilEnd, f.hasUntilOffset, f.untilTime != ""} {
+		if given {
+			ends++
+		}
+	}
+	switch {
+	case ends > 1:
+		return cli.Usagef("only one of --until-end, --until-offset and --until-time can be given")
+	case starts > 1:
+		return cli.Usagef("only one of --from-beginning, --offset and --from-time can be given")
+	case f.group != "" && (f.HasOffset || len(f.Partitions) > 0):
+		return cli.Usagef("--group cannot be used with --offset or --partition: the group decides both")
+	case f.JSON && cmd.Flags().Changed("format"):
+		return cli.Usagef("only one of --json and --format can be given")
+	case f.maxMessages < 0 || cmd.Flags().Changed("max-messages") && f.maxMessages == 0:
+		return cli.Usagef("--max-messages must be at least 1, not %d", f.maxMessages)
+	}
+	return nil
+}
+
+// options returns the consumer's settings, whatever it reads.
+func (f *ConsumeFlags) options() []kgo.Opt {
+	isolation := kgo.ReadUncommitted()
+	if f.readCommitted {
+		isolation = kgo.ReadCommitted()
+	}
+	// Control records are not printed, but they count for the end.
+	return []kgo.Opt{
+		kgo.FetchIsolationLevel(isolation), kgo.KeepControlRecords(), kgo.FetchMaxBytes(16 << 20),
+		// A fetch of partitions at their end must not hold up the others for long.
+		kgo.FetchMaxWait(500 * time.Millisecond),
+	}
+}
+
+func (f *ConsumeFlags) run(cmd *cobra.Command, topics []string) error {
+	if err := f.check(cmd); err != nil {
+		return err
+	}
+	choice, err := chooseTopics(topics)
+	if err != nil {
+		return err
+	}
+	now := time.Now()
+	start, err := f.StartAt(now)
+	if err != nil {
+		return err
+	}
+	if f.end, err = f.endAt(now); err != nil {
+		return err
+	}
+	sink, err := f.newSink(cmd.OutOrStdout())
+	if err != nil {
+		return err
+	}
+	ctx, stop := cli.UntilSignal(cmd.Context())
+	defer stop()
+	c, err := f.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	r := &reader{flags: f, choice: choice, start: start, sink: sink, left: f.maxMessages, positions: make(map[cli.PartitionKey]int64)}
+	if err := r.begin(ctx, kadm.NewClient(c)); err != nil {
+		return f.quiet(err)
+	}
+	if f.group != "" {
+		return r.readGroup(ctx, kadm.NewClient(c))
+	}
+	return f.quiet(r.readPartitions(ctx))
+}
+
+// quiet turns the ways to end that are nobody's mistake into success. An interrupt is one
+// unless the end of the topic was asked for: what is printed is then not all there was.
+func (f *ConsumeFlags) quiet(err error) error {
+	switch {
+	case isBrokenPipe(err):
+		return nil
+	case errors.Is(err, context.Canceled) && f.bounded():
+		return errors.New("interrupted before the end that is asked for")
+	case errors.Is(err, context.Canceled):
+		return nil
+	}
+	return err
+}
+
+// startPoint is where to begin in a partition.
+type startPoint struct {
+	kind   startKind
+	offset int64 // for startOffset: an offset, or the number of records before the end if negative
+	milli  int64 // for startTime: milliseconds since 1970
+}
+
+type startKind int
+
+const (
+	startEnd startKind = iota
+	startBeginning
+	startOffset
+	startTime
+)
+
+// StartAt returns where to begin.
+func (f *ConsumeFlags) StartAt(now time.Time) (startPoint, error) {
+	switch {
+	case f.HasOffset:
+		return startPoint{kind: startOffset, offset: f.Offset}, nil
+	case f.FromTime != "":
+		t, err := parseTime("--from-time", f.FromTime, now)
+		return startPoint{kind: startTime, milli: t.UnixMilli()}, err
+	case f.FromBeginning || f.bounded():
+		return startPoint{kind: startBeginning}, nil
+	}
+	return startPoint{kind: startEnd}, nil
+}
+
+// endPoint is where to stop in a partition: before the record that a startPoint names.
+type endPoint startPoint
+
+// bounded tells if there is an end to read to.
+func (f *ConsumeFlags) bounded() bool { return f.untilEnd || f.hasUntilOffset || f.untilTime != "" }
+
+// endAt returns where to stop.
+func (f *ConsumeFlags) endAt(now time.Time) (endPoint, error) {
+	switch {
+	case f.hasUntilOffset:
+		return endPoint{kind: startOffset, offset: f.untilOffset}, nil
+	case f.untilTime != "":
+		t, err := parseTime("--until-time", f.untilTime, now)
+		if err == nil && t.After(now) {
+			err = cli.Usagef("--until-time %q is still to come: 'timeout 10m chronik consume ...' stops after a while", f.untilTime)
+		}
+		return endPoint{kind: startTime, milli: t.UnixMilli()}, err
+	}
+	return endPoint{}, nil
+}
+
+// stop returns the offset to stop at in a partition whose log holds [low, high). It may be one
+// that is still to come.
+func (p endPoint) stop(low, high, byTime int64) int64 {
+	switch {
+	case p.kind == startTime:
+		return byTime
+	case p.kind != startOffset:
+		return high
+	case p.offset < 0:
+		return max(low, high+p.offset)
+	}
+	return p.offset
+}
+
+// parseTime reads a flag's time, or a duration before now.
+func parseTime(flag, s string, now time.Time) (time.Time, error) {
+	if t, err := time.Parse(time.RFC3339, s); err == nil {
+		return t, nil
+	}
+	if t, err := time.ParseInLocation(time.DateOnly, s, time.Local); err == nil {
+		return t, nil
+	}
+	if d, err := text.Duration(s); err == nil && d >= 0 {
+		return now.Add(-d), nil
+	}
+	return time.Time{}, cli.Usagef("%s %q is neither a time like 2026-01-31T08:00:00Z nor a duration ago like 10m or 36h", flag, s)
+}
+
+// offset returns what a group begins with where it has not committed.
+func (p startPoint) reset() kgo.Offset {
+	switch p.kind {
+	case startBeginning:
+		return kgo.NewOffset().AtStart()
+	case startTime:
+		return kgo.NewOffset().AfterMilli(p.milli)
+	case startEnd, startOffset:
+	}
+	return kgo.NewOffset().AtEnd()
+}
+
+// resolve returns the offset in a partition whose log holds [low, high).
+// byTime is the first offset at or after the asked time.
+func (p startPoint) resolve(low, high, byTime int64) (int64, error) {
+	switch p.kind {
+	case startBeginning:
+		return low, nil
+	case startTime:
+		return byTime, nil
+	case startOffset:
+		if p.offset < 0 {
+			return max(low, high+p.offset), nil
+		}
+		if p.offset < low || p.offset > high {
+			return 0, fmt.Errorf("offset %s is out of range: the log holds offsets from %d up to, not including, %d",
+				strconv.FormatInt(p.offset, 10), low, high)
+		}
+		return p.offset, nil
+	case startEnd:
+	}
+	return high, nil
+}

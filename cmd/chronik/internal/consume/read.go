@@ -1,0 +1,353 @@
+package consume
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"os"
+	"os/signal"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/cmd/chronik/internal/cli"
+)
+
+const (
+	// pollRecordsMax bounds the records that are printed between two flushes.
+	pollRecordsMax = 10_000
+	// leaveTimeout bounds committing and leaving a group at the end.
+	leaveTimeout = 5 * time.Second
+	// leavePatience is how long the client may take to leave a group before it is taken to
+	// wait until the group has formed.
+	leavePatience = time.Second
+)
+
+// reader prints records until it is told to stop.
+type reader struct {
+	flags  *ConsumeFlags
+	choice topicChoice
+	start  startPoint
+	sink   *sink
+	left   int64 // records still to print; 0 at the start is without end
+
+	mu        sync.Mutex
+	topics    []string // that are there
+	late      []string // of them, those that were not there at first
+	missing   int      // topics that were named and are not there yet
+	span      *span
+	positions map[cli.PartitionKey]int64 // next offset of each partition that is read
+	committed map[cli.PartitionKey]int64 // the group's, of all partitions, as last seen
+}
+
+// readPartitions reads without a group.
+func (r *reader) readPartitions(ctx context.Context) error {
+	r.positions = maps.Clone(r.span.Starts)
+	if r.atEnd() {
+		return nil
+	}
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	opts := append(r.flags.options(),
+		kgo.ConsumePartitions(r.offsets(r.topics)),
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()))
+	c, err := r.flags.Connect(ctx, opts...)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	go r.watchTopics(ctx, c, end)
+	return causeOf(ctx, r.poll(ctx, c))
+}
+
+// causeOf returns why ctx ended, if err says that it did.
+func causeOf(ctx context.Context, err error) error {
+	if cause := context.Cause(ctx); cause != nil && errors.Is(err, context.Canceled) {
+		return cause
+	}
+	return err
+}
+
+// readGroup reads as a member of a group. What was printed is committed; if that fails
+// it is an error however the reading ended.
+func (r *reader) readGroup(ctx context.Context, a *kadm.Client) error {
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	r.positions = make(map[cli.PartitionKey]int64)
+	living, cease := context.WithCancel(context.WithoutCancel(ctx))
+	defer cease()
+	opts := append(r.flags.options(), kgo.WithContext(living),
+		kgo.ConsumeTopics(r.topics...), kgo.ConsumerGroup(r.flags.group), kgo.ConsumeResetOffset(r.start.reset()),
+		kgo.AdjustFetchOffsetsFn(r.fromBeginning),
+		// Both are what other clients use by default, so that they can share a group.
+		kgo.Balancers(kgo.RangeBalancer(), kgo.CooperativeStickyBalancer()),
+		kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll(),
+		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, assigned map[string][]int32) {
+			if err := r.assigned(ctx, a, assigned); err != nil {
+				end(err)
+			} else if r.atEnd() {
+				end(errAtEnd)
+			} else if r.idle() {
+				fmt.Fprintln(os.Stderr, "chronik: other members of the group read all partitions; waiting for them")
+				go r.watchCommits(ctx, a, end)
+			}
+		}),
+		kgo.OnPartitionsRevoked(func(ctx context.Context, c *kgo.Client, revoked map[string][]int32) {
+			// A failure shows at the last commit, or the next member repeats.
+			c.CommitMarkedOffsets(ctx) //nolint:errcheck // see above
+			r.revoked(revoked)
+		}),
+		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, lost map[string][]int32) { r.revoked(lost) }),
+	)
+	c, err := r.flags.Connect(ctx, opts...)
+	if err != nil {
+		return r.flags.quiet(err)
+	}
+	defer c.CloseAllowingRebalance()
+	go r.watchTopics(ctx, c, end)
+	err = causeOf(ctx, r.poll(ctx, c))
+	if errors.Is(err, errAtEnd) {
+		err = nil
+	}
+	err = errors.Join(r.flags.quiet(err), r.leave(ctx, c, cease))
+	cease() // or closing the client would wait for a group that waits for others
+	return err
+}
+
+// errAtEnd ends a group member whose partitions are read to the end.
+var errAtEnd = errors.New("at the end")
+
+// leave commits what was printed and leaves the group, also after an interrupt. It may end the
+// client with cease.
+func (r *reader) leave(ctx context.Context, c *kgo.Client, cease func()) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
+	defer cancel()
+	c.AllowRebalance()
+	if err := c.CommitMarkedOffsets(ctx); err != nil {
+		return fmt.Errorf("committing the offsets of group %q: %w", r.flags.group, cli.KafkaError(cli.Denied(err, cli.OnGroup(cli.ToRead, r.flags.group), cli.OnTopic(cli.ToRead)), ""))
+	}
+	soon, stop := context.WithTimeout(ctx, leavePatience)
+	defer stop()
+	err := c.LeaveGroupContext(soon)
+	if soon.Err() != nil {
+		cease()
+		id, _ := c.GroupMetadata()
+		err = r.leaveForming(ctx, id)
+	}
+	if err != nil {
+		return fmt.Errorf("leaving group %q: %w", r.flags.group, cli.KafkaError(cli.Denied(err, cli.OnGroup(cli.ToRead, r.flags.group)), ""))
+	}
+	return nil
+}
+
+// leaveForming leaves a group that waits for another member. The client that joined would first
+// wait for it, too, for as long as that member may be silent, and if it went on it would join
+// anew when it is told that it has left.
+func (r *reader) leaveForming(ctx context.Context, id string) error {
+	if id == "" {
+		return nil
+	}
+	c, err := r.flags.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	req := kmsg.NewPtrLeaveGroupRequest()
+	req.Group, req.MemberID = r.flags.group, id
+	member := kmsg.NewLeaveGroupRequestMember()
+	member.MemberID = id
+	req.Members = append(req.Members, member)
+	resp, err := req.RequestWith(ctx, c)
+	if err != nil {
+		return err
+	}
+	if err := kerr.ErrorForCode(resp.ErrorCode); !errors.Is(err, kerr.UnknownMemberID) { // it has left
+		return err
+	}
+	return nil
+}
+
+// assigned sets the positions of new partitions.
+func (r *reader) assigned(ctx context.Context, a *kadm.Client, partitions map[string][]int32) error {
+	if !r.flags.bounded() {
+		return nil
+	}
+	if err := r.readCommits(ctx, a); err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for p := range each(partitions) {
+		r.positions[p] = r.committed[p]
+	}
+	return nil
+}
+
+// readCommits notes where the group is, in partitions of other members, too.
+func (r *reader) readCommits(ctx context.Context, a *kadm.Client) error {
+	r.mu.Lock()
+	topics, committed, lows := r.topics, maps.Clone(r.span.Starts), maps.Clone(r.span.lows)
+	r.mu.Unlock()
+	commits, err := cli.RetryDial(ctx, func() (kadm.OffsetResponses, error) { return a.FetchOffsetsForTopics(ctx, r.flags.group, topics...) })
+	if err != nil {
+		return fmt.Errorf("reading the offsets of group %q: %w", r.flags.group, cli.KafkaError(cli.Denied(err, cli.OnGroup(cli.ToRead, r.flags.group), cli.OnTopic(cli.ToRead, topics...)), ""))
+	}
+	for p := range committed {
+		// Where the log does not reach back to the commit, the member begins anew: records
+		// that are gone would be waited for without end.
+		if c, ok := commits.Lookup(p.Topic, p.Partition); ok && c.Err == nil && c.At >= lows[p] {
+			committed[p] = c.At
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.committed = committed
+	return nil
+}
+
+// watchInterval is the pause between two looks at the commits of other members.
+const watchInterval = time.Second
+
+// watchCommits ends a member without partitions when the others have committed
+// all there is. It returns when the member has partitions.
+func (r *reader) watchCommits(ctx context.Context, a *kadm.Client, end context.CancelCauseFunc) {
+	tick := time.NewTicker(watchInterval)
+	defer tick.Stop()
+	for r.idle() {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+		if err := r.readCommits(ctx, a); err != nil {
+			end(err)
+		} else if r.idle() && r.atEnd() {
+			end(errAtEnd)
+		}
+	}
+}
+
+// idle tells if other members of the group read all that --until-end asks for.
+func (r *reader) idle() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.flags.bounded() && len(r.positions) == 0
+}
+
+// each returns partitions that are grouped by topic.
+func each(partitions map[string][]int32) iter.Seq[cli.PartitionKey] {
+	return func(yield func(cli.PartitionKey) bool) {
+		for topic, all := range partitions {
+			for _, p := range all {
+				if !yield(cli.PartitionKey{Topic: topic, Partition: p}) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (r *reader) revoked(partitions map[string][]int32) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for p := range each(partitions) {
+		delete(r.positions, p)
+	}
+}
+
+// atEnd tells if all that --until-end asks for was read: in the partitions of
+// this member, or, if it has none, by the others.
+func (r *reader) atEnd() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	at := r.positions
+	if len(at) == 0 {
+		at = r.committed
+	}
+	// As long as neither is known nothing has been read by anybody.
+	return r.flags.bounded() && r.missing == 0 && len(at) > 0 && r.span.done(at)
+}
+
+// poll prints what is fetched until the end, an error, or the end of ctx.
+func (r *reader) poll(ctx context.Context, c *kgo.Client) error {
+	// A pipe that nobody reads any more is an error to handle, not a signal to
+	// die of: there may be a group to leave.
+	broken := make(chan os.Signal, 1)
+	signal.Notify(broken, syscall.SIGPIPE)
+	defer signal.Stop(broken)
+	for {
+		most := int64(pollRecordsMax)
+		if r.left > 0 {
+			most = min(most, r.left)
+		}
+		fetches, err := r.next(ctx, c, int(most))
+		if err != nil {
+			return err
+		}
+		if err := r.print(c, fetches); err != nil {
+			return err
+		}
+		if r.atEnd() || r.left == 0 && r.flags.maxMessages > 0 {
+			return nil
+		}
+		for _, e := range fetches.Errors() {
+			if errors.Is(e.Err, context.Canceled) {
+				return e.Err
+			}
+			return fmt.Errorf("%s-%d: %w", e.Topic, e.Partition, cli.KafkaError(cli.Denied(e.Err, cli.OnGroup(cli.ToRead, r.flags.group), cli.OnTopic(cli.ToRead, e.Topic)), ""))
+		}
+		c.AllowRebalance()
+	}
+}
+
+// print prints fetched records and marks those that are out as consumed.
+func (r *reader) print(c *kgo.Client, fetches kgo.Fetches) error {
+	var printed []*kgo.Record
+	for it := fetches.RecordIter(); !it.Done(); {
+		rec := it.Next()
+		if r.flags.bounded() && rec.Offset >= r.endOf(rec) {
+			r.advance(rec)
+			continue
+		}
+		if !rec.Attrs.IsControl() {
+			if err := r.sink.print(rec); err != nil {
+				return err
+			}
+			r.left--
+		}
+		r.advance(rec)
+		printed = append(printed, rec)
+	}
+	if err := r.sink.flush(); err != nil {
+		return err
+	}
+	if r.flags.group != "" {
+		c.MarkCommitRecords(printed...)
+	}
+	return nil
+}
+
+func (r *reader) advance(rec *kgo.Record) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.flags.bounded() {
+		r.positions[cli.PartitionKey{Topic: rec.Topic, Partition: rec.Partition}] = rec.Offset + 1
+	}
+}
+
+// endOf returns where reading ends in a record's partition.
+func (r *reader) endOf(rec *kgo.Record) int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.span.ends[cli.PartitionKey{Topic: rec.Topic, Partition: rec.Partition}]
+}
+
+// isBrokenPipe tells that nobody reads the output any more.
+func isBrokenPipe(err error) bool { return errors.Is(err, syscall.EPIPE) }

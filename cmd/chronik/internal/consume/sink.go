@@ -1,0 +1,87 @@
+package consume
+
+import (
+	"bufio"
+	"encoding/json"
+	"io"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"chronik/cmd/chronik/internal/cli"
+	"chronik/protocol/text"
+)
+
+// sink prints records, buffered until flush.
+type sink struct {
+	out    *bufio.Writer
+	layout *kgo.RecordFormatter // nil for JSON
+	enc    *json.Encoder
+	buf    []byte
+	shown  bool // on a terminal, which is not to obey records
+}
+
+func (f *ConsumeFlags) newSink(out io.Writer) (*sink, error) {
+	s := &sink{out: bufio.NewWriterSize(out, 64<<10)}
+	if f.JSON {
+		s.enc = cli.NewEncoder(s.out)
+		return s, nil
+	}
+	// Who writes escapes into the layout wants them.
+	s.shown = cli.OnTerminal(out) && !strings.Contains(f.format, `\x`)
+	var err error
+	if s.layout, err = kgo.NewRecordFormatter(f.format); err != nil {
+		return nil, cli.Usagef("--format %q: %w", f.format, err)
+	}
+	return s, nil
+}
+
+func (s *sink) print(r *kgo.Record) error {
+	if s.layout == nil {
+		return s.enc.Encode(RecordOf(r))
+	}
+	s.buf = s.layout.AppendRecord(s.buf[:0], r)
+	if s.shown {
+		s.buf = append(s.buf[:0], text.ShowLines(string(s.buf))...)
+	}
+	_, err := s.out.Write(s.buf)
+	return err
+}
+
+func (s *sink) flush() error { return s.out.Flush() }
+
+// Record is a record in JSON output.
+type Record struct {
+	Topic         string   `json:"topic"`
+	Partition     int32    `json:"partition"`
+	Offset        int64    `json:"offset"`
+	Timestamp     *string  `json:"timestamp"`
+	Key           *string  `json:"key"`
+	KeyEncoding   string   `json:"key_encoding,omitempty"`
+	Value         *string  `json:"value"`
+	ValueEncoding string   `json:"value_encoding,omitempty"`
+	Headers       []Header `json:"headers"`
+}
+
+// Header is a record's header in JSON output.
+type Header struct {
+	Key           string  `json:"key"`
+	KeyEncoding   string  `json:"key_encoding,omitempty"`
+	Value         *string `json:"value"`
+	ValueEncoding string  `json:"value_encoding,omitempty"`
+}
+
+func RecordOf(r *kgo.Record) Record {
+	info := Record{
+		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset,
+		Timestamp: cli.TimestampOf(r.Timestamp.UnixMilli()), Headers: make([]Header, len(r.Headers)),
+	}
+	info.Key, info.KeyEncoding = cli.TextOf(r.Key)
+	info.Value, info.ValueEncoding = cli.TextOf(r.Value)
+	for i, h := range r.Headers {
+		key, encoding := cli.TextOf([]byte(h.Key))
+		info.Headers[i].Key, info.Headers[i].KeyEncoding = *key, encoding
+		info.Headers[i].Value, info.Headers[i].ValueEncoding = cli.TextOf(h.Value)
+	}
+	return info
+}

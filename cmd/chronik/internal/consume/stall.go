@@ -1,0 +1,81 @@
+package consume
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"chronik/cmd/chronik/internal/cli"
+)
+
+const (
+	// stallTime is how long no record may come before the end that is wanted until the
+	// partitions are asked why.
+	stallTime = 3 * time.Second
+	// stallsMax is how often in a row they may fail to answer: a leader that has died is
+	// followed by another one meanwhile.
+	stallsMax = 4
+)
+
+// next returns what is fetched next. With --until-end it does not wait without end: the
+// client itself looks for brokers and leaders for ever, and says nothing. It returns no
+// records if the end was reached without them.
+func (r *reader) next(ctx context.Context, c *kgo.Client, most int) (kgo.Fetches, error) {
+	if !r.flags.bounded() {
+		return c.PollRecords(ctx, most), nil
+	}
+	for failures := 0; ; {
+		wait, cancel := context.WithTimeout(ctx, stallTime)
+		fetches := c.PollRecords(wait, most)
+		cancel()
+		if stalled := ctx.Err() == nil && errors.Is(fetches.Err0(), context.DeadlineExceeded); !stalled {
+			return fetches, nil
+		}
+		c.AllowRebalance()
+		switch err := r.passDeleted(ctx, kadm.NewClient(c)); {
+		case err == nil && r.atEnd():
+			return nil, nil
+		case err == nil:
+			failures = 0
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		default:
+			if failures++; failures == stallsMax {
+				return nil, fmt.Errorf("no records come before the end: %w", err)
+			}
+		}
+	}
+}
+
+// passDeleted asks the partitions that are not at their end where their logs start now.
+// Records that were deleted before they were read are passed over.
+func (r *reader) passDeleted(ctx context.Context, a *kadm.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, stallTime)
+	defer cancel()
+	r.mu.Lock()
+	topics := r.topics
+	r.mu.Unlock()
+	lows, err := a.ListStartOffsets(ctx, topics...)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for p, end := range r.span.ends {
+		at, own := r.positions[p]
+		if at >= end || !own && len(r.positions) > 0 {
+			continue
+		}
+		low, lowErr := cli.Listed(lows, p.Topic, p.Partition)
+		switch {
+		case lowErr != nil && err != nil:
+			return r.flags.Unreachable(r.flags.Brokers(), err)
+		case lowErr != nil:
+			return fmt.Errorf("%v: %w", p, lowErr)
+		case own:
+			r.positions[p] = max(at, low)
+		}
+	}
+	return nil
+}

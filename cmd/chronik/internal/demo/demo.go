@@ -1,0 +1,275 @@
+// Package demo implements "chronik demo", which runs a cluster on one machine.
+package demo
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"chronik/chaos/process"
+	"chronik/cmd/chronik/internal/cli"
+	"chronik/protocol/text"
+)
+
+const (
+	demoNodes = 3
+	// demoStartLimit is long enough for a machine that is busy with a build.
+	demoStartLimit = 2 * time.Minute
+	demoStopLimit  = 20 * time.Second
+)
+
+// Command returns the demo command.
+func Command() *cobra.Command {
+	var dataDir string
+	cmd := &cobra.Command{
+		Use: "demo", Short: "Run a cluster of three nodes on this machine, to try things out", GroupID: cli.GroupNode,
+		Long: `Run a cluster of three nodes on this machine, to try things out, and say what to
+type next. Ctrl-C ends it and removes its data, unless --data-dir says where they
+are to be kept: with the same directory the cluster goes on where it was.
+
+The first node has the ports that the other commands ask without being told. If
+something else has them, all nodes get others, and what to type names them. Each
+node is a process of its own: kill one, and see how the others go on.`,
+		Example: `  chronik demo
+  chronik demo --data-dir ./trial`,
+		Args: cli.Args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			ctx, stop := cli.UntilSignal(cmd.Context())
+			defer stop()
+			return runDemo(ctx, dataDir, cmd.InOrStdin(), cmd.OutOrStdout())
+		},
+	}
+	cmd.Flags().StringVar(&dataDir, "data-dir", "", "`directory` that keeps the nodes' data (default: a temporary one)")
+	return cmd
+}
+
+// demo is a local cluster.
+type demo struct {
+	dir     string
+	program string
+	nodes   []*demoNode
+}
+
+type demoNode struct {
+	*process.Node
+	flags []string
+	ports map[string]string // addresses by the flags' first words
+}
+
+func runDemo(ctx context.Context, dataDir string, in io.Reader, out io.Writer) (err error) {
+	d := &demo{dir: dataDir}
+	if d.program, err = os.Executable(); err != nil {
+		return err
+	}
+	if d.dir == "" {
+		if d.dir, err = os.MkdirTemp("", "chronik-demo-"); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, os.RemoveAll(d.dir)) }()
+	}
+	for _, v := range os.Environ() { // settings of some other node
+		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, cli.EnvPrefix) {
+			os.Unsetenv(name) //nolint:errcheck // it is set
+		}
+	}
+	begin := time.Now()
+	// Their end is Close's matter, in good order.
+	running, kill := context.WithCancel(context.WithoutCancel(ctx))
+	defer kill()
+	defer d.close()
+	if err := d.start(ctx, running); err != nil {
+		if ctx.Err() != nil {
+			return nil // interrupted
+		}
+		return err
+	}
+	d.explain(out, time.Since(begin), dataDir == "")
+	return d.watch(ctx, running, enters(in), out)
+}
+
+// start starts the nodes, which live as long as running, and waits until all serve.
+func (d *demo) start(ctx, running context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, demoStartLimit)
+	defer cancel()
+	if err := d.choosePorts(); err != nil {
+		return err
+	}
+	for _, n := range d.nodes {
+		if err := d.launch(running, n); err != nil {
+			return err
+		}
+	}
+	for i, n := range d.nodes {
+		if err := n.AwaitReady(ctx); err != nil {
+			return fmt.Errorf("node %d: %w", i+1, err)
+		}
+	}
+	return nil
+}
+
+func (d *demo) launch(running context.Context, n *demoNode) (err error) {
+	n.Node, err = process.Start(running, process.Options{Command: []string{d.program}, Flags: n.flags})
+	return err
+}
+
+// demoPorts are those of the first node: the defaults. The others' are higher by 10000 each.
+var demoPorts = map[string]int{"kafka": 9092, "admin": 9644, "raft": 9192, "gossip": 9193}
+
+// choosePorts gives each node its flags. It takes the first set of ports that are all free.
+func (d *demo) choosePorts() error {
+	const sets, apart = 50, 10
+	for set := range sets {
+		d.nodes = nil
+		free := true
+		for i := range demoNodes {
+			n := &demoNode{ports: make(map[string]string)}
+			for name, port := range demoPorts {
+				n.ports[name] = net.JoinHostPort("127.0.0.1", strconv.Itoa(port+10_000*i+apart*set))
+				free = free && isFree(n.ports[name])
+			}
+			d.nodes = append(d.nodes, n)
+		}
+		if free {
+			d.setFlags()
+			return nil
+		}
+	}
+	return fmt.Errorf("no free ports for %d nodes, from 127.0.0.1:9092 on", demoNodes)
+}
+
+func isFree(addr string) bool {
+	ln, err := net.Listen("tcp", addr)
+	return err == nil && ln.Close() == nil
+}
+
+func (d *demo) setFlags() {
+	for i, n := range d.nodes {
+		name := "node" + strconv.Itoa(i+1)
+		n.flags = []string{
+			"--data-dir", filepath.Join(d.dir, name), "--name", name, "--memory", "512MiB",
+			"--join", d.nodes[0].ports["gossip"], "--expect", strconv.Itoa(demoNodes),
+		}
+		for name, addr := range n.ports {
+			n.flags = append(n.flags, "--"+name+"-addr", addr)
+		}
+	}
+}
+
+// explain says what to type next.
+func (d *demo) explain(out io.Writer, took time.Duration, temporary bool) {
+	var addrs []string
+	for _, n := range d.nodes {
+		addrs = append(addrs, n.Fact("kafka"))
+	}
+	text.Fprintf(out, "three nodes serve Kafka clients at %s (after %v)\n\nin another terminal:\n", strings.Join(addrs, ", "), took.Round(time.Millisecond))
+	if first := d.nodes[0]; first.ports["kafka"] != "127.0.0.1:9092" {
+		text.Fprintf(out, "  export CHRONIK_BOOTSTRAP=%s CHRONIK_ADMIN=%s\n", first.ports["kafka"], first.ports["admin"])
+	}
+	program := d.typed()
+	text.Fprintf(out, `  echo hello | %[1]s produce greetings
+  %[1]s consume greetings --from-beginning
+  %[1]s cluster status
+  kill -9 %[2]d    # node3; nothing is lost, and the others go on
+`, program, d.nodes[2].Pid())
+	if temporary {
+		fmt.Fprintln(out, "\nCtrl-C ends the cluster and removes its data")
+	} else {
+		text.Fprintf(out, "\nCtrl-C ends the cluster; its data stay in %s\n", d.dir)
+	}
+}
+
+// typed returns how a person runs this program.
+func (d *demo) typed() string {
+	if found, err := exec.LookPath("chronik"); err == nil && sameFile(found, d.program) {
+		return "chronik"
+	}
+	if _, err := os.Stat("cmd/chronik"); err == nil && strings.Contains(d.program, "go-build") {
+		return "go run ./cmd/chronik"
+	}
+	return d.program
+}
+
+func sameFile(a, b string) bool {
+	one, err := os.Stat(a)
+	other, otherErr := os.Stat(b)
+	return err == nil && otherErr == nil && os.SameFile(one, other)
+}
+
+// watch says which nodes end, and starts them again when lines tells it to, until ctx ends.
+func (d *demo) watch(ctx, running context.Context, lines <-chan struct{}, out io.Writer) error {
+	ended := make(chan int)
+	await := func(i int) {
+		select {
+		case <-d.nodes[i].Exited():
+			select {
+			case ended <- i:
+			case <-ctx.Done():
+			}
+		case <-ctx.Done():
+		}
+	}
+	for i := range d.nodes {
+		go await(i)
+	}
+	for {
+		select {
+		case i := <-ended:
+			fmt.Fprintf(out, "node%d has ended; press Enter to start it again\n", i+1)
+		case <-lines:
+			for i, n := range d.nodes {
+				if n.Running() {
+					continue
+				}
+				if err := d.launch(running, n); err != nil {
+					return err
+				}
+				go await(i)
+				if n.AwaitReady(ctx) == nil { // else it has ended, or all do
+					fmt.Fprintf(out, "node%d serves again, as process %d\n", i+1, n.Pid())
+				}
+			}
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// enters tells of each line that a person types. It reads until in ends, as long as the program.
+func enters(in io.Reader) <-chan struct{} {
+	lines := make(chan struct{})
+	go func() {
+		for s := bufio.NewScanner(in); s.Scan(); {
+			lines <- struct{}{}
+		}
+	}()
+	return lines
+}
+
+// close stops the nodes that run, in good order if they can.
+func (d *demo) close() {
+	ctx, cancel := context.WithTimeout(context.Background(), demoStopLimit)
+	defer cancel()
+	var all sync.WaitGroup
+	for _, n := range d.nodes {
+		if n.Node != nil && n.Running() {
+			all.Go(func() {
+				if n.Stop(ctx) != nil && n.Running() {
+					n.Kill() //nolint:errcheck // how it ended does not matter any more
+				}
+			})
+		}
+	}
+	all.Wait()
+}

@@ -1,0 +1,266 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"chronik/actors/health/doctor"
+	"chronik/cmd/chronik/internal/cli"
+	"chronik/protocol/adminapi"
+	"chronik/protocol/text"
+)
+
+// checkWait bounds how long one node is waited for: one that hangs is a finding.
+const checkWait = 5 * time.Second
+
+// Checkup is what doctor check found.
+type Checkup struct {
+	Nodes    []int32            `json:"nodes"` // that told how they are
+	Findings []adminapi.Finding `json:"findings"`
+}
+
+func newDoctorCheck() *cobra.Command {
+	var f doctorFlags
+	var watch bool
+	cmd := &cobra.Command{
+		Use: "check", Short: "Ask all nodes of a running cluster what is wrong",
+		Long: `Ask all nodes of a running cluster what is wrong, causes first: nodes that do not
+answer or do not reach each other, full or slow disks, actors that are stuck or get
+more than they can handle, damaged files, shards without a leader or with too few
+replicas in sync, appends and requests without an outcome, credits that leaked, and
+consumer groups that do not get on. Each finding says since when, whom it hurts and
+what to do. The exit code is 0 if nothing is wrong, and 1 otherwise; with --watch it
+is 1 if anything was wrong at any time.
+
+The node at --admin names the others. Where their admin addresses are reached only
+from their own machines, ask there, or name several, separated by commas.
+
+--json prints an object with nodes (that answered) and findings: kind, subject, nodes,
+since, problem, advice, shard, topics, groups, and actor (depth, messages, stack) of
+an actor that is stuck. With --watch it prints one object per second.`,
+		Example: `  chronik doctor check
+  chronik doctor check --watch
+  chronik doctor check --admin host1,host2,host3 --json | jq '.findings[].problem'`,
+		Args: cli.Args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if watch {
+				return f.watchCheckups(cmd)
+			}
+			c, err := f.check(cmd.Context())
+			if err != nil {
+				return err
+			}
+			if err := f.show(cmd.OutOrStdout(), c); err != nil {
+				return err
+			}
+			return c.verdict()
+		},
+	}
+	f.Add(cmd, "print the findings as JSON")
+	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "check again each second, until interrupted; show changes")
+	return cmd
+}
+
+// verdict is the error that the program ends with if something is wrong.
+func (c *Checkup) verdict() error {
+	if n := len(c.Findings); n > 0 {
+		return fmt.Errorf("%s found", cli.Count(n, "problem"))
+	}
+	return nil
+}
+
+// watchCheckups shows what is found each second. Without a terminal a page is shown
+// only if it says something new.
+func (f *doctorFlags) watchCheckups(cmd *cobra.Command) error {
+	var wrong error
+	shown := ""
+	err := cli.WatchPages(cmd, !f.JSON, func(ctx context.Context) (string, error) {
+		var page strings.Builder
+		c, err := f.check(ctx)
+		switch _, usage := errors.AsType[*cli.UsageError](err); {
+		case usage:
+			return "", err
+		case ctx.Err() != nil:
+			return "", nil //nolint:nilerr // interrupted
+		case err != nil:
+			wrong = err
+			fmt.Fprintln(&page, cli.Sentence(err))
+		default:
+			if v := c.verdict(); v != nil {
+				wrong = v
+			}
+			if err := f.show(&page, c); err != nil {
+				return "", err
+			}
+		}
+		if f.JSON || cli.OnTerminal(cmd.OutOrStdout()) {
+			return page.String(), nil
+		}
+		if page.String() == shown {
+			return "", nil
+		}
+		shown = page.String()
+		return time.Now().Format(time.TimeOnly) + " " + shown, nil
+	})
+	if err == nil {
+		err = wrong
+	}
+	return err
+}
+
+// answer is what came of asking one address.
+type answer struct {
+	addr string
+	peer *adminapi.Peer // nil if the address was given by the user
+	d    *adminapi.Diagnosis
+	err  error
+}
+
+// check asks the given nodes, and then those that they know and that have not
+// answered.
+func (f *doctorFlags) check(ctx context.Context) (*Checkup, error) {
+	addrs, err := f.Addresses()
+	if err != nil {
+		return nil, err
+	}
+	var given []answer
+	for _, addr := range addrs {
+		given = append(given, answer{addr: addr})
+	}
+	if _, err := f.Access.Client(); err != nil { // before several use it
+		return nil, err
+	}
+	f.askAll(ctx, given)
+	var told []*adminapi.Diagnosis
+	peers := make(map[int32]adminapi.Peer)
+	for _, a := range given {
+		if a.err == nil {
+			told = append(told, a.d)
+			for _, p := range a.d.Peers {
+				peers[p.ID] = p
+			}
+		}
+	}
+	if len(told) == 0 {
+		return nil, given[0].err
+	}
+	for _, d := range told {
+		delete(peers, d.Node)
+	}
+	var others []answer
+	for _, p := range peers {
+		others = append(others, answer{addr: p.AdminAddr, peer: &p})
+	}
+	f.askAll(ctx, others)
+	silent := &adminapi.Diagnosis{}
+	for _, a := range slices.Concat(given, others) {
+		known := slices.ContainsFunc(others, func(o answer) bool { return a.peer == nil && o.addr == a.addr })
+		switch {
+		case a.err != nil && !known:
+			silent.Findings = append(silent.Findings, a.silence())
+		case a.peer != nil && a.err == nil:
+			told = append(told, a.d)
+		}
+	}
+	c := &Checkup{Nodes: []int32{}, Findings: doctor.Merge(append(told, silent))}
+	for _, d := range told {
+		c.Nodes = append(c.Nodes, d.Node)
+	}
+	slices.Sort(c.Nodes)
+	c.Nodes = slices.Compact(c.Nodes)
+	return c, nil
+}
+
+func (f *doctorFlags) askAll(ctx context.Context, all []answer) {
+	var wg sync.WaitGroup
+	for i := range all {
+		wg.Go(func() { all[i].ask(ctx, f) })
+	}
+	wg.Wait()
+}
+
+func (a *answer) ask(ctx context.Context, f *doctorFlags) {
+	if a.addr == "" {
+		a.err = errors.New("its admin address is not known")
+		return
+	}
+	a.d = new(adminapi.Diagnosis)
+	a.err = (&cli.AdminFlags{Addr: a.addr, Wait: checkWait, Access: f.Access, Plaintext: f.Plaintext}).Get(ctx, "/api/v1/doctor", a.d)
+	if a.err == nil && a.peer != nil && a.d.Node != a.peer.ID {
+		a.err = fmt.Errorf("at its admin address %s answers node %d: name the addresses of all nodes with --admin", a.addr, a.d.Node)
+	}
+}
+
+// silence is the finding that a node does not tell how it is.
+func (a *answer) silence() adminapi.Finding {
+	if a.peer != nil {
+		return doctor.Silence(a.peer.ID, a.peer.Name, cli.Sentence(a.err))
+	}
+	return adminapi.Finding{
+		Kind: adminapi.KindSilentNode, Subject: a.addr, Nodes: []int32{}, Topics: []adminapi.TopicPartitions{}, Groups: []string{},
+		Problem: "a node does not tell how it is: " + cli.Sentence(a.err), Advice: doctor.SilenceAdvice,
+	}
+}
+
+func (f *doctorFlags) show(out io.Writer, c *Checkup) error {
+	if f.JSON {
+		return cli.NewEncoder(out).Encode(c)
+	}
+	if len(c.Findings) == 0 {
+		_, err := text.Fprintf(out, "nothing is wrong on %s\n", cli.Count(len(c.Nodes), "node"))
+		return err
+	}
+	text.Fprintf(out, "%s on %s\n", cli.Count(len(c.Findings), "problem"), cli.Count(len(c.Nodes), "node"))
+	for i := range c.Findings {
+		printFinding(out, &c.Findings[i])
+	}
+	return nil
+}
+
+func printFinding(out io.Writer, f *adminapi.Finding) {
+	text.Fprintf(out, "\n! %s\n", f.Problem)
+	if !f.Since.IsZero() {
+		text.Fprintf(out, "  since: %s, seen by node %s\n", f.Since.Local().Format(time.DateTime), cli.JoinInts(f.Nodes))
+	}
+	if hurt := hurtText(f); hurt != "" {
+		text.Fprintf(out, "  hurts: %s\n", hurt)
+	}
+	text.Fprintf(out, "  do: %s\n", f.Advice)
+	if f.Actor == nil {
+		return
+	}
+	text.Fprintf(out, "  mailbox: %s\n", cli.Count(f.Actor.Depth, "message"))
+	for _, m := range f.Actor.Messages {
+		text.Fprintf(out, "    %d %s, the first for %v\n", m.Count, m.Type, time.Duration(m.WaitedSeconds*float64(time.Second)).Round(100*time.Millisecond))
+	}
+	if f.Actor.Stack != "" {
+		fmt.Fprintf(out, "  stack:\n    %s\n", strings.ReplaceAll(text.ShowLines(strings.TrimSpace(f.Actor.Stack)), "\n", "\n    "))
+	}
+}
+
+// hurtText names whom a finding hurts, if that is not too much.
+func hurtText(f *adminapi.Finding) string {
+	const most = 5
+	var parts []string
+	if len(f.Shards) > 0 {
+		parts = append(parts, cli.Count(len(f.Shards), "shard"))
+	}
+	for _, t := range f.Topics {
+		parts = append(parts, fmt.Sprintf("%s (%s)", t.Topic, cli.JoinInts(t.Partitions)))
+	}
+	for _, g := range f.Groups {
+		parts = append(parts, "group "+g)
+	}
+	if len(parts) > most {
+		parts = append(parts[:most], fmt.Sprintf("%d more", len(parts)-most))
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,33 @@
+// Package dump implements "chronik dump", which prints the files of a data directory.
+package dump
+
+import (
+	"bufio"
+	"errors"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"chronik/cmd/chronik/internal/cli"
+)
+
+// Command returns the dump command.
+func Command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "dump", Short: "Print the files of a data directory", GroupID: cli.GroupNode,
+		Long: `Print the files of a data directory. Dumping only reads; it needs no running
+broker and may be used beside one.`,
+		Example: `  chronik dump wal --data-dir ./chronik-data
+  chronik dump segment chronik-data/replicas/s3/r1/p7/00000000000000000000.log`,
+		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,
+	}
+	cmd.AddCommand(newDumpWAL(), newDumpSegment())
+	return cmd
+}
+
+// buffered calls fn with a buffered out, and flushes what was printed before
+// an error, too.
+func buffered(out io.Writer, fn func(*bufio.Writer) error) error {
+	w := bufio.NewWriterSize(out, 64<<10)
+	return errors.Join(fn(w), w.Flush())
+}

@@ -1,0 +1,3 @@
+// Package e2e tests the command line end to end. The test binary acts as the chronik binary, so
+// the tests build nothing.
+package e2e

@@ -1,0 +1,56 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"chronik/cmd/chronik/internal/cli"
+)
+
+type groupDeleteFlags struct {
+	cli.ClientFlags
+	cli.YesFlag
+}
+
+func newGroupDelete() *cobra.Command {
+	var f groupDeleteFlags
+	cmd := &cobra.Command{
+		Use: "delete GROUP...", Short: "Delete groups and their committed offsets", Aliases: []string{"rm"},
+		Long: `Delete consumer groups and their committed offsets; they must have no members. On
+a terminal it asks first; elsewhere it needs --yes. Every group is tried, and
+the exit code is 0 only if all are gone.
+
+--json prints an object with deleted, an array of names.`,
+		Example: `  chronik group delete billing
+  chronik group delete billing audit --yes`,
+		Args: cli.Args(cobra.MinimumNArgs(1)),
+		RunE: f.run,
+	}
+	f.Add(cmd, "print the deleted groups as JSON")
+	f.AddYes(cmd)
+	return cmd
+}
+
+func (f *groupDeleteFlags) run(cmd *cobra.Command, names []string) error {
+	what := strings.Join(names, ", ")
+	if err := f.ConfirmDelete(cmd, what, what+" and all committed offsets"); err != nil {
+		return err
+	}
+	return f.WithAdmin(cmd, func(ctx context.Context, a *kadm.Client) error {
+		deleted := []string{}
+		var errs []error
+		for _, name := range names {
+			_, err := cli.RetryDial(ctx, func() (kadm.DeleteGroupResponse, error) { return a.DeleteGroup(ctx, name) })
+			if err != nil {
+				errs = append(errs, cli.GroupError(name, cli.Denied(err, cli.OnGroup(cli.ToDelete, name))))
+				continue
+			}
+			deleted = append(deleted, name)
+		}
+		return errors.Join(append(errs, f.PrintDeleted(cmd, "group", deleted))...)
+	})
+}

@@ -1,0 +1,60 @@
+package group
+
+import (
+	"context"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"chronik/cmd/chronik/internal/cli"
+)
+
+// Info is a group in JSON output.
+type Info struct {
+	Group        string `json:"group"`
+	State        string `json:"state"`
+	ProtocolType string `json:"protocol_type"`
+	Coordinator  int32  `json:"coordinator"`
+}
+
+func newGroupList() *cobra.Command {
+	var f cli.ClientFlags
+	cmd := &cobra.Command{
+		Use: "list", Short: "List consumer groups", Aliases: []string{"ls"},
+		Long: `List consumer groups by name.
+
+--json prints an array of objects with group, state, protocol_type, coordinator
+(the id of the broker that coordinates the group).`,
+		Example: `  chronik group list
+  chronik group list --json | jq -r '.[] | select(.state == "Empty") | .group'`,
+		Args: cli.Args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return f.WithAdmin(cmd, func(ctx context.Context, a *kadm.Client) error {
+				return listGroups(ctx, cmd, a, f.JSON)
+			})
+		},
+	}
+	f.Add(cmd, "print the groups as JSON")
+	return cmd
+}
+
+func listGroups(ctx context.Context, cmd *cobra.Command, a *kadm.Client, asJSON bool) error {
+	groups, err := cli.RetryDial(ctx, func() (kadm.ListedGroups, error) { return a.ListGroups(ctx) })
+	if err != nil {
+		return cli.KafkaError(err, "")
+	}
+	infos := []Info{}
+	for _, g := range groups.Sorted() {
+		infos = append(infos, Info{g.Group, g.State, g.ProtocolType, g.Coordinator})
+	}
+	if asJSON {
+		return cli.PrintJSON(cmd.OutOrStdout(), infos)
+	}
+	w := cli.NewTable(cmd.OutOrStdout(), "group", "state", "type", "coordinator")
+	for _, g := range infos {
+		w.AppendRow(table.Row{g.Group, g.State, g.ProtocolType, g.Coordinator})
+	}
+	w.Render()
+	return nil
+}

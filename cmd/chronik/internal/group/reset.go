@@ -1,0 +1,120 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"chronik/cmd/chronik/internal/cli"
+	"chronik/cmd/chronik/internal/consume"
+)
+
+type groupResetFlags struct {
+	consume.ConsumeFlags // where to
+	topic                string
+	toEnd                bool
+	dryRun               bool
+}
+
+func newGroupReset() *cobra.Command {
+	var f groupResetFlags
+	cmd := &cobra.Command{
+		Use: "reset GROUP", Short: "Commit other offsets for a group",
+		Long: `Commit other offsets for a consumer group and one topic, so that it goes on from
+there. The group must have no members while that happens. A group that does not
+exist is created.
+
+--json prints an array of objects with topic, partition, committed (null if the
+group had not committed) and new.`,
+		Example: `  chronik group reset billing --topic orders --from-beginning
+  chronik group reset billing --topic orders --from-time 2h --dry-run
+  chronik group reset billing --topic orders --partition 3 --offset 1200`,
+		Args: cli.OneArg("group name"),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			f.HasOffset = cmd.Flags().Changed("offset")
+			return f.run(cmd, a[0])
+		},
+	}
+	f.Add(cmd, "print the offsets as JSON")
+	fl := cmd.Flags()
+	fl.StringVar(&f.topic, "topic", "", "the topic whose offsets change (required)")
+	fl.BoolVarP(&f.FromBeginning, "from-beginning", "B", false, "go on with the first record")
+	fl.BoolVar(&f.toEnd, "to-end", false, "go on with the records that arrive from now on")
+	fl.Int64VarP(&f.Offset, "offset", "o", 0, "go on at this offset; -N is N records before the end")
+	fl.StringVarP(&f.FromTime, "from-time", "t", "", "go on at a time: RFC 3339, or a duration ago such as 10m")
+	fl.Int32SliceVarP(&f.Partitions, "partition", "p", nil, "only these partitions")
+	fl.BoolVar(&f.dryRun, "dry-run", false, "commit nothing, only show the offsets")
+	return cmd
+}
+
+// resetOffset is what is committed for one partition, in JSON output.
+type resetOffset struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Committed *int64 `json:"committed"`
+	New       int64  `json:"new"`
+}
+
+func (f *groupResetFlags) run(cmd *cobra.Command, group string) error {
+	wheres := 0
+	for _, given := range []bool{f.FromBeginning, f.toEnd, f.HasOffset, f.FromTime != ""} {
+		if given {
+			wheres++
+		}
+	}
+	switch {
+	case f.topic == "":
+		return cli.Usagef("--topic is missing")
+	case wheres != 1:
+		return cli.Usagef("exactly one of --from-beginning, --to-end, --offset and --from-time must be given")
+	}
+	start, err := f.StartAt(time.Now())
+	if err != nil {
+		return err
+	}
+	return f.WithAdmin(cmd, func(ctx context.Context, a *kadm.Client) error {
+		before, err := cli.OffsetsBefore(ctx, a, group)
+		if err != nil {
+			return err
+		}
+		span := consume.NewSpan()
+		if err := f.AddSpan(ctx, a, span, []string{f.topic}, start); err != nil {
+			return err
+		}
+		resets := []resetOffset{}
+		offsets := make(kadm.Offsets)
+		for _, key := range slices.SortedFunc(maps.Keys(span.Starts), func(a, b cli.PartitionKey) int { return cmp.Compare(a.Partition, b.Partition) }) {
+			p := key.Partition
+			r := resetOffset{Topic: f.topic, Partition: p, New: span.Starts[key]}
+			if o, ok := before.Lookup(f.topic, p); ok && o.At >= 0 {
+				r.Committed = &o.At
+			}
+			resets = append(resets, r)
+			offsets.AddOffset(f.topic, p, r.New, -1)
+		}
+		if !f.dryRun {
+			if err := cli.CommitAll(ctx, a, group, offsets); err != nil {
+				return err
+			}
+		}
+		return f.print(cmd, resets)
+	})
+}
+
+func (f *groupResetFlags) print(cmd *cobra.Command, resets []resetOffset) error {
+	if f.JSON {
+		return cli.PrintJSON(cmd.OutOrStdout(), resets)
+	}
+	w := cli.NewTable(cmd.OutOrStdout(), "topic", "partition", "committed", "new")
+	for _, r := range resets {
+		w.AppendRow(table.Row{r.Topic, r.Partition, cli.OrDash(r.Committed), r.New})
+	}
+	w.Render()
+	return nil
+}

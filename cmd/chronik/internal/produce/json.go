@@ -1,0 +1,214 @@
+package produce
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"chronik/cmd/chronik/internal/cli"
+)
+
+// recordForm shows what a line of JSON looks like.
+const recordForm = `a record is an object like {"key":"alice","value":"hello"}`
+
+// recordInput is a record as people and consume --json write it. Where it comes from is
+// known there, but says nothing about where it goes.
+type recordInput struct {
+	Topic         json.RawMessage `json:"topic"`
+	Offset        json.RawMessage `json:"offset"`
+	Partition     *int32          `json:"partition"`
+	Timestamp     json.RawMessage `json:"timestamp"`
+	Key           json.RawMessage `json:"key"`
+	KeyEncoding   string          `json:"key_encoding"`
+	Value         json.RawMessage `json:"value"`
+	ValueEncoding string          `json:"value_encoding"`
+	Headers       headersInput    `json:"headers"`
+}
+
+// headersInput are headers as consume --json prints them, or as an object of keys and values.
+type headersInput []headerInput
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (h *headersInput) UnmarshalJSON(raw []byte) error {
+	d := json.NewDecoder(bytes.NewReader(raw))
+	d.DisallowUnknownFields()
+	if raw[0] != '{' {
+		return d.Decode((*[]headerInput)(h))
+	}
+	if _, err := d.Token(); err != nil {
+		return err
+	}
+	for d.More() { // a map would lose their order, and keys that are there twice
+		var in headerInput
+		key, err := d.Token()
+		if err == nil {
+			in.Key, err = json.Marshal(key)
+		}
+		if err = errors.Join(err, d.Decode(&in.Value)); err != nil {
+			return err
+		}
+		if bytes.ContainsRune(in.Key, utf8.RuneError) && hasHalfCharacter(raw) {
+			return errors.New(`a header has half a character (\ud800 to \udfff) without its other half`)
+		}
+		*h = append(*h, in)
+	}
+	return nil
+}
+
+type headerInput struct {
+	Key           json.RawMessage `json:"key"`
+	KeyEncoding   string          `json:"key_encoding"`
+	Value         json.RawMessage `json:"value"`
+	ValueEncoding string          `json:"value_encoding"`
+}
+
+// recordOf reads a record from a line of JSON. Without a partition it has number -1,
+// without a timestamp the zero time.
+func recordOf(line []byte) (*kgo.Record, error) {
+	if !utf8.Valid(line) {
+		return nil, errors.New("it is not UTF-8; bytes that are no text are written in base64, with value_encoding")
+	}
+	var in recordInput
+	d := json.NewDecoder(bytes.NewReader(line))
+	d.DisallowUnknownFields()
+	if err := d.Decode(&in); err != nil {
+		return nil, jsonError(err)
+	}
+	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+		return nil, errors.New("there is more behind the record: each has a line of its own")
+	}
+	if in.Value == nil {
+		return nil, errors.New(`it has no value; write "value":null for a tombstone`)
+	}
+	r := &kgo.Record{Partition: -1}
+	if in.Partition != nil {
+		if r.Partition = *in.Partition; r.Partition < 0 {
+			return nil, fmt.Errorf("partition %d is negative", r.Partition)
+		}
+	}
+	var errs [3]error
+	r.Key, errs[0] = bytesOf("key", in.Key, in.KeyEncoding)
+	r.Value, errs[1] = bytesOf("value", in.Value, in.ValueEncoding)
+	r.Timestamp, errs[2] = timeOf(in.Timestamp)
+	for _, h := range in.Headers {
+		key, err := bytesOf("key", h.Key, h.KeyEncoding)
+		if err == nil && key == nil {
+			err = errors.New("it has no key")
+		}
+		value, valueErr := bytesOf("value", h.Value, h.ValueEncoding)
+		if err = errors.Join(err, valueErr); err != nil {
+			return nil, fmt.Errorf("a header: %w", err)
+		}
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: string(key), Value: value})
+	}
+	return r, errors.Join(errs[:]...)
+}
+
+// jsonError says what is wrong with a line in terms of records.
+func jsonError(err error) error {
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		if wrong.Field == "" {
+			return fmt.Errorf("it is a JSON %s; %s", wrong.Value, recordForm)
+		}
+		return fmt.Errorf("%s cannot be a JSON %s; %s", wrong.Field, wrong.Value, recordForm)
+	}
+	what := strings.TrimPrefix(err.Error(), "json: ")
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		what = "the JSON ends too soon"
+	}
+	return fmt.Errorf("%s; %s", what, recordForm)
+}
+
+// bytesOf returns what a key or value stands for: nil for null, a string's text, and any
+// other JSON as it is written.
+func bytesOf(field string, raw json.RawMessage, encoding string) ([]byte, error) {
+	switch {
+	case raw == nil, string(raw) == "null":
+		return nil, nil
+	case raw[0] != '"':
+		if encoding != "" {
+			return nil, fmt.Errorf("%s_encoding is only for text, and %s is none", field, field)
+		}
+		return raw, nil
+	}
+	var s string
+	if err := json.Unmarshal(raw, &s); err != nil {
+		return nil, err
+	}
+	switch encoding {
+	case "":
+		if strings.ContainsRune(s, utf8.RuneError) && hasHalfCharacter(raw) {
+			return nil, fmt.Errorf(`%s has half a character (\ud800 to \udfff) without its other half`, field)
+		}
+		return []byte(s), nil
+	case "base64":
+		b, err := base64.StdEncoding.DecodeString(s)
+		if err != nil {
+			return nil, fmt.Errorf("%s is not the base64 that %s_encoding says it is", field, field)
+		}
+		return b, nil
+	}
+	return nil, fmt.Errorf(`%s_encoding %q is not known: leave it out for text, or write "base64"`, field, encoding)
+}
+
+// hasHalfCharacter tells if a JSON string has an escape that is no character: the decoder
+// puts another one in its place and says nothing.
+func hasHalfCharacter(raw []byte) bool {
+	unit := func(at int) uint64 {
+		if at+6 > len(raw) || raw[at] != '\\' || raw[at+1] != 'u' {
+			return 0
+		}
+		n, err := strconv.ParseUint(string(raw[at+2:at+6]), 16, 16)
+		if err != nil {
+			return 0
+		}
+		return n
+	}
+	for i := 0; i < len(raw); i++ {
+		if raw[i] != '\\' {
+			continue
+		}
+		switch n := unit(i); {
+		case n >= 0xdc00 && n <= 0xdfff:
+			return true
+		case n >= 0xd800 && n <= 0xdbff:
+			if low := unit(i + 6); low < 0xdc00 || low > 0xdfff {
+				return true
+			}
+			i += 11
+		default:
+			i++ // what is escaped
+		}
+	}
+	return false
+}
+
+// timeOf reads a timestamp: as consume prints it, or in milliseconds since 1970.
+func timeOf(raw json.RawMessage) (time.Time, error) {
+	switch string(raw) {
+	case "":
+		return time.Time{}, nil // that of its sending
+	case "null":
+		return cli.NoTimestamp, nil
+	}
+	var s string
+	milli, err := strconv.ParseInt(string(raw), 10, 64)
+	if json.Unmarshal(raw, &s) == nil {
+		var t time.Time
+		t, err = time.Parse(time.RFC3339, s)
+		milli = t.UnixMilli()
+	}
+	if err != nil || milli < 0 || milli > cli.LastMilli {
+		return time.Time{}, fmt.Errorf("timestamp %s is neither a time like \"2026-01-31T08:00:00.000Z\" nor milliseconds since 1970, up to the year 2262", raw)
+	}
+	return time.UnixMilli(milli), nil
+}

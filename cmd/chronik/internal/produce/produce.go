@@ -1,0 +1,303 @@
+// Package produce implements "chronik produce".
+package produce
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"chronik/cmd/chronik/internal/cli"
+)
+
+const (
+	// producedBytesMax and producedRecordsMax bound what is read from stdin and
+	// not yet acknowledged; reading waits above them.
+	producedBytesMax   = 64 << 20
+	producedRecordsMax = 100_000
+	// recordBytesLimit is the most that --max-record-bytes accepts: one batch
+	// must fit into one request.
+	recordBytesLimit = 64 << 20
+	// flushTimeout bounds the wait for records under way after an interrupt.
+	flushTimeout = 5 * time.Second
+)
+
+type produceFlags struct {
+	cli.ClientFlags
+	acks, compression string
+	input             string
+	idempotent        bool
+	keySeparator      string
+	partition         int32
+	headers           []string
+	recordBytes       int
+	deliveryTimeout   time.Duration
+	txn               txnWriter
+}
+
+// Command returns the produce command.
+func Command() *cobra.Command {
+	var f produceFlags
+	cmd := &cobra.Command{
+		Use: "produce TOPIC", Short: "Write lines from stdin as records", GroupID: cli.GroupClient,
+		Long: `Write each line of stdin as a record, without its line end, which may be that of
+Windows. UTF-16 with a byte-order mark becomes UTF-8. With --key-separator the part
+before the first separator is the record's key; a line without one is an error, and
+an empty line is left out. Records with a key go to the partition of the key, others
+are spread.
+
+With --input json each line is a record as 'chronik consume --json' prints it:
+{"key":"alice","value":"hello","headers":[{"key":"a","value":"1"}],"timestamp":
+"2026-01-31T08:00:00Z","partition":3}. Only the value has to be there; null is a
+tombstone, and other JSON than text is stored as it is written. Headers may also be an
+object, {"a":"1"}. Bytes that are no text are base64, with "value_encoding":"base64".
+Topic and offset do not count.
+
+With --transactional-id all of stdin is one transaction: consumers that read committed
+records get all of it or nothing. With --transaction-lines it is one for so many records.
+What is open at a failure or at Ctrl-C is aborted.
+
+Reading stops at the first record that fails, or at Ctrl-C, and it says at which line
+to go on. The exit code is 0 only if every record was acknowledged. A summary is
+printed to stderr.
+
+--json prints the summary to stdout instead: an object with topic, acknowledged,
+failed, bytes (keys and values acknowledged), seconds, next_line (where to go on, null
+at the end) and partitions (partition, records, first_offset, last_offset; the offsets
+are null with --acks 0); with --transactional-id also transactions (committed) and
+aborted (records).`,
+		Example: `  seq 1000 | chronik produce numbers
+  printf 'alice\thello\n' | chronik produce chat --key-separator '\t'
+  chronik produce events --compression zstd --header source=import < events.jsonl
+  chronik consume orders --until-end --json | chronik produce copy --input json
+  echo '{"key":"alice","value":null}' | chronik produce profiles --input json
+  chronik produce ledger --transactional-id import-7 --transaction-lines 1000 < bookings`,
+		Args: cli.OneArg("topic name"),
+		RunE: func(cmd *cobra.Command, a []string) error { return f.run(cmd, a[0]) },
+	}
+	f.Add(cmd, "print the summary as JSON")
+	fl := cmd.Flags()
+	fl.StringVar(&f.acks, "acks", "all", "who must have stored a record before it counts: all, 1 or 0")
+	fl.StringVarP(&f.compression, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
+	fl.BoolVar(&f.idempotent, "idempotent", true, "let the broker drop duplicates of retries; only with --acks all")
+	fl.StringVarP(&f.input, "input", "i", inputLines, "what a line of stdin is: lines (a value) or json (a record)")
+	fl.StringVarP(&f.keySeparator, "key-separator", "k", "", `what separates key and value, such as '\t' (default: lines have no key)`)
+	fl.Int32VarP(&f.partition, "partition", "p", -1, "partition to write to (default: by key, or spread)")
+	fl.StringArrayVarP(&f.headers, "header", "H", nil, "header KEY=VALUE of every record, may be repeated")
+	fl.IntVar(&f.recordBytes, "max-record-bytes", 1_000_000, "longest line that is accepted")
+	fl.DurationVar(&f.deliveryTimeout, "delivery-timeout", 2*time.Minute, "how long a record is retried")
+	fl.StringVar(&f.txn.id, "transactional-id", "", "write in transactions of this id; who had it before is fenced")
+	fl.Int64Var(&f.txn.lines, "transaction-lines", 0, "records of one transaction (default: all of stdin)")
+	fl.DurationVar(&f.txn.timeout, "transaction-timeout", time.Minute, "how long a transaction may be open until it is aborted")
+	return cmd
+}
+
+// What --input knows.
+const (
+	inputLines = "lines"
+	inputJSON  = "json"
+)
+
+// options returns the producer's settings.
+func (f *produceFlags) options(cmd *cobra.Command, topic string) ([]kgo.Opt, error) {
+	if f.recordBytes < 1 || f.recordBytes > recordBytesLimit {
+		return nil, cli.Usagef("--max-record-bytes must be between 1 and %d, not %d", recordBytesLimit, f.recordBytes)
+	}
+	if cmd.Flags().Changed("partition") && f.partition < 0 {
+		return nil, cli.Usagef("--partition must be 0 or more, not %d", f.partition)
+	}
+	switch {
+	case f.input != inputLines && f.input != inputJSON:
+		return nil, cli.Usagef("--input %q is not one of %s, %s", f.input, inputLines, inputJSON)
+	case f.input == inputJSON && f.keySeparator != "":
+		return nil, cli.Usagef("--key-separator is for lines, with --input json each record names its key")
+	}
+	opts := []kgo.Opt{
+		kgo.DefaultProduceTopic(topic), kgo.AllowAutoTopicCreation(),
+		kgo.MaxBufferedRecords(producedRecordsMax), kgo.MaxBufferedBytes(max(producedBytesMax, 2*f.recordBytes)),
+		kgo.ProducerBatchMaxBytes(f.batchBytes()),
+	}
+	if f.input == inputLines {
+		opts = append(opts, kgo.RecordDeliveryTimeout(f.deliveryTimeout))
+	}
+	acks, err := f.ackOptions(cmd.Flags().Changed("idempotent"))
+	if err != nil {
+		return nil, err
+	}
+	codec, err := parseCodec(f.compression)
+	if err != nil {
+		return nil, err
+	}
+	txn, err := f.txnOptions(cmd)
+	if err != nil {
+		return nil, err
+	}
+	opts = append(opts, slices.Concat(acks, txn)...)
+	opts = append(opts, kgo.ProducerBatchCompression(codec))
+	return opts, nil
+}
+
+func (f *produceFlags) txnOptions(cmd *cobra.Command) ([]kgo.Opt, error) {
+	given := cmd.Flags().Changed
+	switch {
+	case f.txn.id == "" && (given("transactional-id") || given("transaction-lines") || given("transaction-timeout")):
+		return nil, cli.Usagef("transactions need an id: --transactional-id")
+	case f.txn.id == "":
+		return nil, nil
+	case given("transaction-lines") && f.txn.lines < 1:
+		return nil, cli.Usagef("--transaction-lines must be at least 1, not %d", f.txn.lines)
+	case f.txn.timeout < time.Millisecond:
+		return nil, cli.Usagef("--transaction-timeout must be at least 1ms, not %v", f.txn.timeout)
+	case !f.idempotent || f.acks != "all" && f.acks != "-1":
+		return nil, cli.Usagef("--transactional-id needs --acks all and --idempotent")
+	}
+	return []kgo.Opt{kgo.TransactionalID(f.txn.id), kgo.TransactionTimeout(f.txn.timeout)}, nil
+}
+
+// lineBytes is the longest line. A byte of a record takes up to six in JSON, as in \u0000.
+func (f *produceFlags) lineBytes() int {
+	if f.input == inputJSON {
+		return 6*f.recordBytes + 64<<10
+	}
+	return f.recordBytes
+}
+
+// batchBytes is the longest batch: it has room for one longest line with its
+// headers and what surrounds it.
+func (f *produceFlags) batchBytes() int32 {
+	n := f.recordBytes + 1024
+	for _, h := range f.headers {
+		n += len(h) + 16
+	}
+	return int32(n)
+}
+
+func (f *produceFlags) ackOptions(idempotentAsked bool) ([]kgo.Opt, error) {
+	var acks kgo.Acks
+	switch f.acks {
+	case "all", "-1":
+		if f.idempotent {
+			return []kgo.Opt{kgo.RequiredAcks(kgo.AllISRAcks())}, nil
+		}
+		acks = kgo.AllISRAcks()
+	case "1":
+		acks = kgo.LeaderAck()
+	case "0":
+		acks = kgo.NoAck()
+	default:
+		return nil, cli.Usagef("--acks %q is not one of all, 1, 0", f.acks)
+	}
+	if f.idempotent && idempotentAsked {
+		return nil, cli.Usagef("--idempotent needs --acks all, not --acks %s", f.acks)
+	}
+	return []kgo.Opt{kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite()}, nil
+}
+
+func parseCodec(name string) (kgo.CompressionCodec, error) {
+	switch name {
+	case "none":
+		return kgo.NoCompression(), nil
+	case "gzip":
+		return kgo.GzipCompression(), nil
+	case "snappy":
+		return kgo.SnappyCompression(), nil
+	case "lz4":
+		return kgo.Lz4Compression(), nil
+	case "zstd":
+		return kgo.ZstdCompression(), nil
+	}
+	return kgo.NoCompression(), cli.Usagef("--compression %q is not one of none, gzip, snappy, lz4, zstd", name)
+}
+
+func (f *produceFlags) run(cmd *cobra.Command, topic string) error {
+	opts, err := f.options(cmd, topic)
+	if err != nil {
+		return err
+	}
+	separator, err := unescape(f.keySeparator)
+	if err != nil {
+		return err
+	}
+	headers, err := cli.ParsePairs("--header", f.headers)
+	if err != nil {
+		return err
+	}
+	spread := newSpread()
+	c, err := f.Connect(cmd.Context(), append(opts, kgo.RecordPartitioner(spread))...)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	p := newProducer(c, newProgress(cmd.ErrOrStderr(), cli.OnTerminal(cmd.InOrStdin())), topic, f.acks != "0")
+	p.spread = spread
+	if f.txn.id != "" {
+		if err := cli.RequireTransactions(cmd.Context(), c); err != nil {
+			return err
+		}
+		p.txn, p.sum.Transactions, p.sum.Aborted = &f.txn, new(int64), new(int64)
+	}
+	if f.input == inputJSON {
+		p.retried = f.deliveryTimeout
+	}
+	in := newLineReader(cmd.InOrStdin(), f.lineBytes())
+	ctx, stop := cli.UntilSignal(cmd.Context())
+	defer stop()
+	begin := time.Now()
+	inputErr := p.pump(ctx, func() (*kgo.Record, int64, error) {
+		line, err := in.next()
+		for err == nil && len(line) == 0 && (len(separator) > 0 || f.input == inputJSON) {
+			line, err = in.next() // neither key nor value: a blank line, as many files end with
+		}
+		if err != nil {
+			return nil, 0, err
+		}
+		r, err := f.record(line, in.line, separator, headers)
+		return r, in.line, err
+	})
+	sum := p.summary(time.Since(begin))
+	if f.JSON {
+		err = cli.PrintJSON(cmd.OutOrStdout(), sum)
+	} else {
+		fmt.Fprintln(cmd.ErrOrStderr(), sum)
+	}
+	err = errors.Join(inputErr, p.failure(), err)
+	if sum.NextLine != nil && *sum.NextLine > 1 && p.acks && !cli.OnTerminal(cmd.InOrStdin()) {
+		err = fmt.Errorf("%w; all lines before line %d are acknowledged: go on there, as with 'tail -n +%[2]d FILE'", err, *sum.NextLine)
+	}
+	return err
+}
+
+// record makes a record of a line. line is its own copy.
+func (f *produceFlags) record(line []byte, number int64, separator []byte, headers []cli.Pair) (*kgo.Record, error) {
+	r, err := &kgo.Record{Value: line, Partition: -1}, error(nil)
+	switch {
+	case f.input == inputJSON:
+		if r, err = recordOf(line); err == nil && sizeOf(r) > f.recordBytes {
+			return nil, fmt.Errorf("line %d is a record with more than %d bytes (see --max-record-bytes)", number, f.recordBytes)
+		}
+	case len(separator) > 0:
+		r.Key, r.Value, err = cutKey(line, separator)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("line %d: %w", number, err)
+	}
+	if f.partition >= 0 {
+		r.Partition = f.partition
+	}
+	for _, h := range headers {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Key, Value: []byte(h.Value)})
+	}
+	return r, nil
+}
+
+// sizeOf returns what a record takes in a batch, about.
+func sizeOf(r *kgo.Record) int {
+	n := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		n += len(h.Key) + len(h.Value) + 8
+	}
+	return n
+}

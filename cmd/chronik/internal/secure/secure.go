@@ -1,0 +1,184 @@
+// Package secure implements "chronik secure": it generates and rotates bundles and invites
+// nodes.
+package secure
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"chronik/cmd/chronik/internal/cli"
+	"chronik/cmd/chronik/internal/pki"
+	"chronik/protocol/text"
+	"chronik/wal/vfs"
+)
+
+// FirstAdmin is the default name of a secured cluster's first user.
+const FirstAdmin = "admin"
+
+// Command returns the secure command.
+func Command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "secure", Short: "Secure a cluster, invite nodes and rotate its secrets", GroupID: cli.GroupNode,
+		Example: `  chronik start --secure
+  chronik secure init --bootstrap host1,host2,host3
+  chronik secure invite
+  chronik secure rotate --bundle chronik-secure/cluster.bundle --dir chronik-secure-2`,
+		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,
+	}
+	cmd.AddCommand(newSecureInit(), newSecureInvite(), newSecureRotate())
+	return cmd
+}
+
+func newSecureInit() *cobra.Command {
+	var dir, bootstrap, admin string
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use: "init", Short: "Generate the CA, keys and admin user for a secured cluster",
+		Long: `Generate the bundle that all nodes of a secured cluster share: the cluster CA, the gossip
+key and the first user. It is written to cluster.bundle in --dir. Each founding node needs
+it for its first start; later nodes can be invited instead. Anyone who has the bundle can
+act as a node, so store it like a password.
+
+The directory also gets the first user's client files: one for chronik and Java clients,
+and one for clients based on librdkafka.
+
+--json prints an object with user, password, bundle, authority, client and librdkafka
+(paths of the files).`,
+		Example: `  chronik secure init --bootstrap host1,host2,host3
+  chronik start --secure-bundle chronik-secure/cluster.bundle --expect 3 --join host1:9193
+  chronik topic list --command-config chronik-secure/admin.properties`,
+		Args: cli.Args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !plainName.MatchString(admin) {
+				return cli.Usagef("--admin %q: a name of letters, digits, '.', '_' and '-' is needed", admin)
+			}
+			brokers, err := cli.Addresses(bootstrap, cli.DefaultPort)
+			if err != nil {
+				return cli.Usagef("--bootstrap: %w", err)
+			}
+			if _, err := os.Stat(pki.PathsIn(dir).Bundle); err == nil {
+				return fmt.Errorf("%s has a bundle already: choose another --dir for a new cluster, or replace the bundle with 'chronik secure rotate'", dir)
+			}
+			made, err := FoundCluster(dir, admin, pki.Endpoint{Brokers: cli.Joined(brokers)})
+			if err != nil {
+				return err
+			}
+			if err := made.Secrets.SetHosts(hostsIn(brokers)); err != nil {
+				return cli.Usagef("--bootstrap: %w", err)
+			}
+			if err := made.Secrets.Write(made.Bundle); err != nil {
+				return err
+			}
+			if asJSON {
+				return cli.PrintJSON(cmd.OutOrStdout(), made)
+			}
+			text.Fprintf(cmd.OutOrStdout(), `user      %s
+password  %s
+          the password is stored only in the two client files below
+
+nodes     chronik start --secure-bundle %s
+          for other machines, copy that file and give the path of the copy
+chronik   chronik topic list --command-config %s
+Java      the same file
+others    %s, for librdkafka
+`, made.User, made.Password, shellWord(made.Bundle), shellWord(made.Client), made.Librdkafka)
+			return nil
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&dir, "dir", "chronik-secure", "`directory` for the files")
+	f.StringVarP(&bootstrap, "bootstrap", "b", cli.DefaultBootstrap, "addresses that clients connect to, HOST[:PORT],...; every node's certificate includes these hosts")
+	f.StringVar(&admin, "admin", FirstAdmin, "`name` of the first user")
+	f.BoolVar(&asJSON, "json", false, "print one JSON object")
+	return cmd
+}
+
+// hostsIn returns the hosts of addresses of the form host:port.
+func hostsIn(addrs []string) (hosts []string) {
+	for _, addr := range addrs {
+		if host, _, err := net.SplitHostPort(addr); err == nil {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
+}
+
+var plainName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,100}$`)
+
+var plainPath = regexp.MustCompile(`^[A-Za-z0-9._/:,@+=-]+$`)
+
+// shellWord quotes a path, if necessary, for a command that the operator pastes into a shell.
+func shellWord(path string) string {
+	if plainPath.MatchString(path) {
+		return path
+	}
+	if runtime.GOOS == "windows" {
+		return `"` + path + `"`
+	}
+	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+}
+
+// founded is a generated bundle with its first user and the paths of its files.
+type founded struct {
+	Secrets *pki.Bundle `json:"-"`
+
+	User       string `json:"user"`
+	Password   string `json:"password"`
+	Bundle     string `json:"bundle"`
+	Authority  string `json:"authority"`
+	Client     string `json:"client"`
+	Librdkafka string `json:"librdkafka"`
+}
+
+// filesIn returns the paths of a bundle's files in dir.
+func filesIn(dir, admin string) (*founded, error) {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	return &founded{
+		User: admin, Bundle: pki.PathsIn(dir).Bundle, Authority: pki.PathsIn(dir).Authority,
+		Client: filepath.Join(dir, admin+".properties"), Librdkafka: filepath.Join(dir, admin+".librdkafka.properties"),
+	}, nil
+}
+
+// FoundCluster generates a bundle and writes its client files. The caller writes the bundle last:
+// the password is stored only in the client files.
+func FoundCluster(dir, admin string, to pki.Endpoint) (*founded, error) {
+	f, err := filesIn(dir, admin)
+	if err != nil {
+		return nil, err
+	}
+	f.Password = rand.Text()
+	if f.Secrets, err = pki.New(admin, f.Password); err != nil {
+		return nil, err
+	}
+	return f, f.writeClientFiles(to)
+}
+
+func (f *founded) writeClientFiles(to pki.Endpoint) error {
+	if err := vfs.MkdirAllDurable(vfs.OS(), filepath.Dir(f.Bundle)); err != nil {
+		return err
+	}
+	caPath := f.Authority
+	if trusted := f.Secrets.TrustFile(to); trusted != nil {
+		caPath = filepath.Join(filepath.Dir(f.Bundle), "truststore.pem")
+		if err := pki.Write(caPath, trusted); err != nil {
+			return err
+		}
+	}
+	return errors.Join(
+		pki.Write(f.Authority, f.Secrets.Authority()),
+		pki.Write(f.Client, f.Secrets.ClientFile(to, f.Password)),
+		pki.Write(f.Librdkafka, f.Secrets.LibrdkafkaFile(to, f.Password, caPath)),
+	)
+}

@@ -1,0 +1,95 @@
+package start
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"chronik/actors/broker"
+	"chronik/cmd/chronik/internal/cli"
+	"chronik/protocol/text"
+)
+
+// check prints the settings that a node would start with, and what is wrong with them: loadErr,
+// what is found when they are put together, or else files and ports that a node would miss. Nothing is started.
+func (s *Settings) check(cmd *cobra.Command, from *origins, loadErr error) error {
+	cfg, err := s.brokerConfig(io.Discard)
+	s.print(cmd, from, chosenByNode(&cfg))
+	out := cmd.OutOrStdout()
+	fmt.Fprintln(out)
+	for _, name := range from.unknown {
+		text.Fprintf(out, "! %s is not known and has no effect", name)
+		if meant := from.meant[name]; meant != "" {
+			text.Fprintf(out, ", did you mean %s?", meant)
+		}
+		fmt.Fprintln(out)
+	}
+	if warning := cfg.MemoryWarning(); warning != "" {
+		text.Fprintf(out, "! %s\n", warning)
+	}
+	wrong := errors.Join(loadErr, err)
+	all := wrong
+	if wrong == nil { // else it would be told twice
+		lock := s.CheckLock(&cfg)
+		all = errors.Join(lock, explainRefusal(broker.Check(cfg)))
+	}
+	if all == nil {
+		fmt.Fprintln(out, "a node can start with these settings")
+		return nil
+	}
+	problems := strings.Split(all.Error(), "\n")
+	for _, p := range problems {
+		text.Fprintf(out, "! %s\n", p)
+	}
+	err = fmt.Errorf("a node cannot start with these settings: %s", cli.Count(len(problems), "problem"))
+	if _, mistake := errors.AsType[*cli.UsageError](all); mistake || loadErr != nil {
+		return &cli.UsageError{Err: err}
+	}
+	return err
+}
+
+// print prints all settings. chosen are values of those that were not given.
+func (s *Settings) print(cmd *cobra.Command, from *origins, chosen map[string]string) {
+	w := cli.NewTable(cmd.OutOrStdout(), "setting", "value", "from")
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if !isSetting(cmd.Flags(), f.Name) {
+			return
+		}
+		value, source := f.Value.String(), from.from[f.Name]
+		if f.Value.Type() == "stringSlice" {
+			value = value[1 : len(value)-1] // without its brackets
+		}
+		if f.Name == tokenFlag && value != "" {
+			value = "(hidden)"
+		}
+		if source == "" {
+			value, source = cmp.Or(chosen[f.Name], value), "default"
+		}
+		if f.Name == "admin-login" && value != chosen[f.Name] {
+			value, source = chosen[f.Name], "secure" // it cannot be turned off on a secured node
+		}
+		w.AppendRow(table.Row{f.Name, cli.OrNone(value), source})
+	})
+	w.Render()
+}
+
+// chosenByNode returns the defaults that depend on the machine or on other settings, by flag.
+func chosenByNode(cfg *broker.Config) map[string]string {
+	return map[string]string{
+		"kafka-addr": cfg.KafkaAddr, "raft-addr": cfg.RaftAddr, "gossip-addr": cfg.GossipAddr, "expect": strconv.Itoa(cfg.Expect),
+		"data-shards": strconv.Itoa(cfg.DataShardsPerNode), "memory": cli.BytesText(cfg.MemoryBytes), "request-bytes": cli.BytesText(cfg.RequestBytes),
+		"tail-bytes": cli.BytesText(cfg.TailBytes), "retain-log-bytes": cli.BytesText(cfg.RetainLogBytes), "move-bytes-per-second": cli.BytesText(cfg.MoveBytesPerSecond),
+		"snapshot-bytes-per-second": cli.BytesText(cfg.SnapshotBytesPerSecond), "scrub-bytes-per-second": cli.BytesText(cfg.ScrubBytesPerSecond),
+		// A secured node fills these in.
+		"admin-login": strconv.FormatBool(cfg.AdminAccess.Login), "admin-tls-cert": cfg.AdminAccess.Cert, "admin-tls-key": cfg.AdminAccess.Key,
+		"kafka-tls-cert": cfg.KafkaTLS.Cert, "kafka-tls-key": cfg.KafkaTLS.Key, "gossip-keys": cfg.GossipKeys,
+		"cluster-tls-cert": cfg.ClusterTLS.Cert, "cluster-tls-key": cfg.ClusterTLS.Key, "cluster-tls-ca": cfg.ClusterTLS.CA,
+	}
+}

@@ -1,0 +1,84 @@
+package start
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"strings"
+	"syscall"
+
+	"chronik/actors/broker"
+	"chronik/bench/machine"
+	"chronik/cmd/chronik/internal/cli"
+)
+
+// explainRefusal names the flags that ask for what this machine does not give: a directory, or
+// an address, with the process that has it. Other errors, with which they may be joined, stay as
+// they are.
+func explainRefusal(err error) error {
+	if several, ok := err.(interface{ Unwrap() []error }); ok {
+		var all []error
+		for _, e := range several.Unwrap() {
+			all = append(all, explainRefusal(e))
+		}
+		return errors.Join(all...)
+	}
+	if dir, ok := errors.AsType[*broker.DirError](err); ok {
+		return explainDir(dir)
+	}
+	refused, ok := errors.AsType[*broker.PortError](err)
+	if !ok {
+		return err
+	}
+	setting := "--" + refused.Setting
+	if strings.HasPrefix(refused.Setting, "listener ") {
+		setting = refused.Setting
+	}
+	if isLate(refused.Err) {
+		return fmt.Errorf("%s %s: %w; check the address, or start again when the network is up", setting, refused.Addr, refused.Err)
+	}
+	_, port, splitErr := net.SplitHostPort(refused.Addr)
+	if splitErr != nil || !errors.Is(err, syscall.EADDRINUSE) {
+		return cli.Usagef("%s %s: %w", setting, refused.Addr, refused.Err)
+	}
+	return fmt.Errorf("%s %s: port %s is taken by %s; choose another one, or 0 for any that is free", setting, refused.Addr, port, ownerOf(port))
+}
+
+// isLate reports whether an address failed for a reason that can pass: the machine does not have
+// it yet, or its name does not resolve yet. That is not a usage error, so that a service manager
+// restarts the node.
+func isLate(err error) bool {
+	if dns, ok := errors.AsType[*net.DNSError](err); ok {
+		return !strings.HasPrefix(dns.Name, "tcp/") // the lookup of a port that is not a number
+	}
+	return errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.ENODEV)
+}
+
+// ownerOf says who listens at a port of this machine, as far as the system tells.
+func ownerOf(port string) string {
+	var owners []string
+	for _, pid := range machine.Listeners([]string{net.JoinHostPort("127.0.0.1", port)}) {
+		name, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
+		if err == nil {
+			owners = append(owners, fmt.Sprintf("%s, process %d", strings.TrimSpace(string(name)), pid))
+		}
+	}
+	if len(owners) == 0 {
+		return "another process"
+	}
+	return "another process (" + strings.Join(owners, "; ") + ")"
+}
+
+// explainDir says what is wrong with a data directory, and what to do.
+func explainDir(e *broker.DirError) error {
+	why := e.Err
+	if errno, ok := errors.AsType[syscall.Errno](e.Err); ok {
+		why = errno // the system call and the path say nothing more
+	}
+	if errors.Is(e.Err, fs.ErrPermission) {
+		return cli.Usagef("data directory %s: %w; give this user the right to write there, or choose another one with --data-dir", e.Dir, why)
+	}
+	return cli.Usagef("data directory %s: %w; choose another one with --data-dir", e.Dir, why)
+}

@@ -1,0 +1,208 @@
+package start
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"go.yaml.in/yaml/v3"
+
+	"chronik/cmd/chronik/internal/cli"
+	"chronik/protocol/text"
+)
+
+// clientVariables are read by client commands; start ignores them.
+var clientVariables = []string{cli.EnvPrefix + "BOOTSTRAP", cli.EnvPrefix + "ADMIN", cli.EnvPrefix + "ADMIN_PLAINTEXT", cli.EnvPrefix + "COMMAND_CONFIG", cli.EnvPrefix + "PROFILE", cli.EnvPrefix + "SASL_PASSWORD", cli.EnvPrefix + "OAUTH_TOKEN", cli.EnvPrefix + "OAUTH_TOKEN_FILE"}
+
+// origins says where the settings of start come from.
+type origins struct {
+	from map[string]string // by flag; what is not in it has its default
+	// unknown are CHRONIK_ variables that are no settings. An environment may hold some of
+	// other origin, so they are no error.
+	unknown []string
+	meant   map[string]string // what some of them may be meant for
+}
+
+// given is a setting's text, and where it stands.
+type given struct{ value, source string }
+
+// load sets the flags that the command line does not give from the variables in environ
+// (NAME=VALUE) and the file that --config or CHRONIK_CONFIG names, in this order. The error
+// tells of every value that cannot be.
+func load(flags *pflag.FlagSet, environ []string) (*origins, error) {
+	o := &origins{from: make(map[string]string), meant: make(map[string]string)}
+	variables := o.variables(flags, environ)
+	config := flags.Lookup("config")
+	if v, ok := variables["config"]; ok && !config.Changed {
+		if err := config.Value.Set(v.value); err != nil {
+			return o, cli.Usagef("%s: %w", v.source, err)
+		}
+	}
+	file, err := loadFile(flags, config.Value.String())
+	errs := []error{err}
+	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Changed {
+			o.from[f.Name] = "--" + f.Name
+			return
+		}
+		v, ok := variables[f.Name]
+		if !ok {
+			v, ok = file[f.Name]
+		}
+		if !ok {
+			return
+		}
+		o.from[f.Name] = strings.TrimSuffix(v.source, ": "+f.Name)
+		if err := f.Value.Set(v.value); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", v.source, err))
+		}
+	})
+	if err := errors.Join(errs...); err != nil {
+		return o, &cli.UsageError{Err: err}
+	}
+	return o, nil
+}
+
+// variables returns the settings in environ by flag. An empty one is none: that is how
+// compose files pass what is not set.
+func (o *origins) variables(flags *pflag.FlagSet, environ []string) map[string]given {
+	out := make(map[string]given)
+	for _, variable := range environ {
+		name, value, _ := strings.Cut(variable, "=")
+		if !strings.HasPrefix(name, cli.EnvPrefix) || slices.Contains(clientVariables, name) {
+			continue
+		}
+		key := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, cli.EnvPrefix)), "_", "-")
+		switch {
+		case !isSetting(flags, key):
+			o.unknown = append(o.unknown, name)
+			if near := nearestSetting(flags, key); near != "" {
+				o.meant[name] = variableOf(near)
+			}
+		case strings.TrimSpace(value) != "":
+			out[key] = given{value, name}
+		}
+	}
+	return out
+}
+
+// variableOf returns the name of a flag's variable.
+func variableOf(flag string) string {
+	return cli.EnvPrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+}
+
+// isSetting tells if key names one of start's settings.
+func isSetting(flags *pflag.FlagSet, key string) bool {
+	return key != "help" && key != "check" && flags.Lookup(key) != nil
+}
+
+// nearestSetting returns the setting that somebody may have meant by key.
+func nearestSetting(flags *pflag.FlagSet, key string) string {
+	var names []string
+	flags.VisitAll(func(f *pflag.Flag) {
+		if isSetting(flags, f.Name) {
+			names = append(names, f.Name)
+		}
+	})
+	return text.Nearest(strings.ReplaceAll(key, "_", "-"), names)
+}
+
+// loadFile reads a config file; none is empty. What YAML would take for a number or a date
+// stays the text that it is on the command line and in a variable: rack 010 is not rack 8. A
+// key without a value is not given.
+func loadFile(flags *pflag.FlagSet, path string) (map[string]given, error) {
+	if path == "" {
+		return nil, nil
+	}
+	raw, err := os.ReadFile(path)
+	if err == nil {
+		raw, err = text.Decode(raw)
+	}
+	var nodes map[string]yaml.Node
+	if err == nil {
+		nodes, err = oneDocument(raw)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("config file %s: %w", path, err)
+	}
+	values := make(map[string]given)
+	var errs []error
+	for key, node := range nodes {
+		source := fmt.Sprintf("config file %s: line %d: %s", path, node.Line, key)
+		words, ok := wordsOf(&node)
+		switch {
+		case key == "config" || !isSetting(flags, key):
+			err := fmt.Errorf("config file %s: line %d: unknown key %q", path, node.Line, key)
+			if near := nearestSetting(flags, key); near != "" {
+				err = fmt.Errorf("%w, did you mean %q?", err, near)
+			}
+			errs = append(errs, err)
+		case !ok || node.Kind == yaml.SequenceNode && flags.Lookup(key).Value.Type() != "stringSlice":
+			errs = append(errs, fmt.Errorf("%s needs one value", source))
+		case len(words) > 0:
+			values[key] = given{cli.Joined(words), source}
+		}
+	}
+	slices.SortFunc(errs, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
+	return values, errors.Join(errs...)
+}
+
+// isOtherType tells if a file is YAML, but not of keys and values.
+func isOtherType(err error) bool {
+	_, ok := errors.AsType[*yaml.TypeError](err)
+	return ok
+}
+
+// oneDocument reads the keys of a YAML file. A second document in it would have no effect, so
+// it is refused.
+func oneDocument(raw []byte) (map[string]yaml.Node, error) {
+	d := yaml.NewDecoder(bytes.NewReader(raw))
+	var nodes map[string]yaml.Node
+	switch err := d.Decode(&nodes); {
+	case err == nil, errors.Is(err, io.EOF):
+	case isOtherType(err): // its own message quotes the file, which may be one of passwords
+		return nil, errors.New("it does not consist of settings like 'data-dir: /var/lib/chronik'")
+	default:
+		return nil, err
+	}
+	var more yaml.Node
+	switch err := d.Decode(&more); {
+	case errors.Is(err, io.EOF):
+		return nodes, nil
+	case err != nil:
+		return nil, err
+	case len(more.Content) == 1 && more.Content[0].Tag == "!!null":
+		return nodes, nil
+	}
+	return nil, fmt.Errorf("line %d: a second document begins after ---: put all settings into one", more.Line)
+}
+
+// wordsOf returns a value, or those of a list, as they are written; none if it is empty. ok is
+// false if it is anything else.
+func wordsOf(node *yaml.Node) (words []string, ok bool) {
+	switch node.Kind {
+	case yaml.AliasNode:
+		return wordsOf(node.Alias)
+	case yaml.ScalarNode:
+		if node.Tag == "!!null" {
+			return nil, true
+		}
+		return []string{node.Value}, true
+	case yaml.SequenceNode:
+		for _, item := range node.Content {
+			word, ok := wordsOf(item)
+			if !ok || len(word) > 1 {
+				return nil, false
+			}
+			words = append(words, word...)
+		}
+		return words, true
+	default:
+		return nil, false
+	}
+}

@@ -1,0 +1,170 @@
+package topic
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"chronik/cmd/chronik/internal/cli"
+	"chronik/protocol/text"
+)
+
+type topicAlterFlags struct {
+	cli.ClientFlags
+	partitions int32
+	configs    []string
+	unset      []string
+	dryRun     bool
+}
+
+func newTopicAlter() *cobra.Command {
+	var f topicAlterFlags
+	cmd := &cobra.Command{
+		Use: "alter NAME", Short: "Change a topic's configs, or give it more partitions",
+		Long: `Change a topic's configs, or give it more partitions. Configs change together or
+not at all, and before partitions are added. With --dry-run the broker only says
+if it would do it. Records stay where they are when partitions are added, so
+that a key may go to another partition from then on.
+
+--json prints an object with name, set, unset, partitions (null if unchanged) and dry_run.`,
+		Example: `  chronik topic alter orders --config retention.ms=86400000 --unset segment.bytes
+  chronik topic alter orders --partitions 32 --dry-run`,
+		Args: cli.OneArg("topic name"),
+		RunE: func(cmd *cobra.Command, a []string) error { return f.run(cmd, a[0]) },
+	}
+	f.Add(cmd, "print what was changed as JSON")
+	cmd.Flags().Int32VarP(&f.partitions, "partitions", "p", 0, "number of partitions that the topic shall have")
+	cmd.Flags().StringArrayVarP(&f.configs, "config", "c", nil, "topic config KEY=VALUE to set, may be repeated")
+	cmd.Flags().StringArrayVar(&f.unset, "unset", nil, "topic config KEY that returns to its default, may be repeated")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "change nothing, only check")
+	return cmd
+}
+
+// topicChange is what an alter changed, in JSON output.
+type topicChange struct {
+	Name       string            `json:"name"`
+	Set        map[string]string `json:"set"`
+	Unset      []string          `json:"unset"`
+	Partitions *int32            `json:"partitions"`
+	DryRun     bool              `json:"dry_run"`
+}
+
+func (f *topicAlterFlags) run(cmd *cobra.Command, name string) error {
+	configs, err := cli.ParseTopicConfigs("--config", f.configs)
+	if err != nil {
+		return err
+	}
+	change := topicChange{Name: name, Set: make(map[string]string), Unset: append([]string{}, f.unset...), DryRun: f.dryRun}
+	var ops []kadm.AlterConfig
+	for _, c := range configs {
+		change.Set[c.Key] = c.Value
+		ops = append(ops, kadm.AlterConfig{Op: kadm.SetConfig, Name: c.Key, Value: &c.Value})
+	}
+	for _, key := range f.unset {
+		ops = append(ops, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: key})
+	}
+	if cmd.Flags().Changed("partitions") {
+		if f.partitions < 1 {
+			return cli.Usagef("--partitions must be at least 1, not %d", f.partitions)
+		}
+		change.Partitions = &f.partitions
+	}
+	if len(ops) == 0 && change.Partitions == nil {
+		return cli.Usagef("nothing to change: give --config, --unset or --partitions")
+	}
+	return f.WithAdmin(cmd, func(ctx context.Context, a *kadm.Client) error {
+		if err := f.alterConfigs(ctx, a, name, ops); err != nil {
+			return err
+		}
+		if change.Partitions != nil {
+			if err := f.grow(ctx, a, name); err != nil {
+				return err
+			}
+		}
+		if f.JSON {
+			return cli.PrintJSON(cmd.OutOrStdout(), change)
+		}
+		_, err := text.Fprintf(cmd.OutOrStdout(), "%s\n", change.sentence())
+		return err
+	})
+}
+
+func (f *topicAlterFlags) alterConfigs(ctx context.Context, a *kadm.Client, name string, ops []kadm.AlterConfig) error {
+	if len(ops) == 0 {
+		return nil
+	}
+	if err := f.checkUnset(ctx, a, name); err != nil {
+		return err
+	}
+	alter := a.AlterTopicConfigs
+	if f.dryRun {
+		alter = a.ValidateAlterTopicConfigs
+	}
+	res, err := alter(ctx, ops, name)
+	if err != nil {
+		return cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToAlterConfigs, name)), "")
+	}
+	r, err := res.On(name, nil)
+	if err == nil {
+		err = r.Err
+	}
+	if err != nil {
+		return cli.TopicError(name, cli.Denied(err, cli.OnTopic(cli.ToAlterConfigs, name)), r.ErrMessage)
+	}
+	return nil
+}
+
+// checkUnset refuses keys that topics do not have: brokers take resetting them for done.
+func (f *topicAlterFlags) checkUnset(ctx context.Context, a *kadm.Client, name string) error {
+	if len(f.unset) == 0 {
+		return nil
+	}
+	configs, err := topicConfigs(ctx, a, name)
+	if err != nil {
+		return err
+	}
+	for _, key := range f.unset {
+		if !slices.ContainsFunc(configs, func(c ConfigInfo) bool { return c.Key == key }) {
+			return fmt.Errorf("topics have no config %q", key)
+		}
+	}
+	return nil
+}
+
+func (f *topicAlterFlags) grow(ctx context.Context, a *kadm.Client, name string) error {
+	update := a.UpdatePartitions
+	if f.dryRun {
+		update = a.ValidateUpdatePartitions
+	}
+	res, err := update(ctx, int(f.partitions), name)
+	if err != nil {
+		return cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToAlter, name)), "")
+	}
+	r, err := res.On(name, nil)
+	if err == nil {
+		err = r.Err
+	}
+	if err != nil {
+		return cli.TopicError(name, cli.Denied(err, cli.OnTopic(cli.ToAlter, name)), r.ErrMessage)
+	}
+	return nil
+}
+
+func (c *topicChange) sentence() string {
+	var parts []string
+	if n := len(c.Set) + len(c.Unset); n > 0 {
+		parts = append(parts, cli.Count(n, "config")+" changed")
+	}
+	if c.Partitions != nil {
+		parts = append(parts, cli.Count(int(*c.Partitions), "partition"))
+	}
+	verb := "altered topic "
+	if c.DryRun {
+		verb = "would alter topic "
+	}
+	return verb + c.Name + ": " + strings.Join(parts, ", ")
+}

@@ -1,0 +1,79 @@
+package topic
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"chronik/cmd/chronik/internal/cli"
+	"chronik/protocol/text"
+)
+
+type topicCreateFlags struct {
+	cli.ClientFlags
+	partitions        int32
+	replicationFactor int16
+	configs           []string
+}
+
+func newTopicCreate() *cobra.Command {
+	var f topicCreateFlags
+	cmd := &cobra.Command{
+		Use: "create NAME", Short: "Create a topic",
+		Long: `Create a topic. A partition count or replication factor that is not given is
+chosen by the broker. With three or more nodes, replication factor 2 gives three
+replicas: with two, each write would need both, and stop when one restarts.
+
+--json prints an object with name, id, partitions, replication_factor, internal.`,
+		Example: `  chronik topic create orders
+  chronik topic create orders --partitions 16 --replication-factor 3
+  chronik topic create audit --config retention.ms=604800000 --config compression.type=zstd`,
+		Args: cli.OneArg("topic name"),
+		RunE: func(cmd *cobra.Command, a []string) error { return f.run(cmd, a[0]) },
+	}
+	f.Add(cmd, "print the created topic as JSON")
+	cmd.Flags().Int32VarP(&f.partitions, "partitions", "p", -1, "number of partitions (default: the broker's)")
+	cmd.Flags().Int16VarP(&f.replicationFactor, "replication-factor", "r", -1, "number of replicas (default: the broker's)")
+	cmd.Flags().StringArrayVarP(&f.configs, "config", "c", nil, "topic config KEY=VALUE, may be repeated")
+	return cmd
+}
+
+func (f *topicCreateFlags) run(cmd *cobra.Command, name string) error {
+	configs, err := cli.ParseTopicConfigs("--config", f.configs)
+	if err != nil {
+		return err
+	}
+	for _, n := range []struct {
+		flag    string
+		changed bool
+		value   int
+	}{
+		{"partitions", cmd.Flags().Changed("partitions"), int(f.partitions)},
+		{"replication-factor", cmd.Flags().Changed("replication-factor"), int(f.replicationFactor)},
+	} {
+		if n.changed && n.value < 1 {
+			return cli.Usagef("--%s must be at least 1, not %d", n.flag, n.value)
+		}
+	}
+	values := make(map[string]*string, len(configs))
+	for _, c := range configs {
+		values[c.Key] = &c.Value
+	}
+	return f.WithAdmin(cmd, func(ctx context.Context, a *kadm.Client) error {
+		t, err := a.CreateTopic(ctx, f.partitions, f.replicationFactor, values, name)
+		if err != nil {
+			return cli.TopicError(name, cli.Denied(err, cli.OnTopic(cli.ToCreate, name)), t.ErrMessage)
+		}
+		info := Info{
+			Name: name, ID: cli.TopicID(t.ID),
+			Partitions: int(t.NumPartitions), ReplicationFactor: int(t.ReplicationFactor),
+		}
+		if f.JSON {
+			return cli.PrintJSON(cmd.OutOrStdout(), info)
+		}
+		_, err = text.Fprintf(cmd.OutOrStdout(), "created topic %s with %s, replication factor %d\n",
+			name, cli.Count(info.Partitions, "partition"), info.ReplicationFactor)
+		return err
+	})
+}

@@ -1,0 +1,57 @@
+package topic
+
+import (
+	"context"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"chronik/cmd/chronik/internal/cli"
+)
+
+func newTopicList() *cobra.Command {
+	var f cli.ClientFlags
+	var internal bool
+	cmd := &cobra.Command{
+		Use: "list", Short: "List topics", Aliases: []string{"ls"},
+		Long: `List topics by name.
+
+--json prints an array of objects with name, id, partitions, replication_factor,
+internal.`,
+		Example: `  chronik topic list
+  chronik topic list --internal
+  chronik topic list --json | jq -r '.[].name'`,
+		Args: cli.Args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return f.WithAdmin(cmd, func(ctx context.Context, a *kadm.Client) error {
+				return listTopics(ctx, cmd, a, internal, f.JSON)
+			})
+		},
+	}
+	f.Add(cmd, "print the topics as JSON")
+	cmd.Flags().BoolVarP(&internal, "internal", "i", false, "list internal topics, too")
+	return cmd
+}
+
+func listTopics(ctx context.Context, cmd *cobra.Command, a *kadm.Client, internal, asJSON bool) error {
+	topics, err := a.ListTopicsWithInternal(ctx)
+	if err != nil {
+		return cli.KafkaError(err, "")
+	}
+	infos := []Info{}
+	for _, t := range topics.Sorted() {
+		if internal || !t.IsInternal {
+			infos = append(infos, topicInfoOf(&t))
+		}
+	}
+	if asJSON {
+		return cli.PrintJSON(cmd.OutOrStdout(), infos)
+	}
+	w := cli.NewTable(cmd.OutOrStdout(), "topic", "partitions", "replicas")
+	for _, t := range infos {
+		w.AppendRow(table.Row{t.Name, t.Partitions, t.ReplicationFactor})
+	}
+	w.Render()
+	return nil
+}

@@ -1,0 +1,196 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/actors/runtime"
+	"chronik/cmd/chronik/internal/cli"
+	"chronik/protocol/text"
+)
+
+// txnPause is the time between two looks at a transaction that is ending.
+const txnPause = 50 * time.Millisecond
+
+type txnAbortFlags struct {
+	cli.ClientFlags
+	cli.YesFlag
+	topic     string
+	partition int32
+	producer  int64
+}
+
+// abortedTxn is a transaction that was ended, in JSON output.
+type abortedTxn struct {
+	ID          *string               `json:"transactional_id"` // null if no coordinator knows it
+	ProducerID  int64                 `json:"producer_id"`
+	Partitions  []cli.TopicPartitions `json:"partitions"`
+	FirstOffset *int64                `json:"first_offset"` // of a hanging one
+}
+
+func newTxnAbort() *cobra.Command {
+	var f txnAbortFlags
+	cmd := &cobra.Command{
+		Use: "abort [ID]", Short: "End an open transaction, or one that hangs in a partition",
+		Long: `Abort the open transaction of a transactional id in all its partitions. Its producer
+is fenced: it cannot write any more until it is started anew. What was written in the
+transaction is not read by consumers that ask for committed records.
+
+A transaction hangs if it is open in a partition and no coordinator knows it any more:
+nobody else will end it. It is named by --topic, --partition and --producer, as
+'chronik doctor check' tells them. One that a coordinator knows is not ended this way.
+
+On a terminal it asks first; elsewhere it needs --yes.
+
+--json prints an object with transactional_id (null for a hanging one), producer_id,
+partitions (topic, partitions) and first_offset (null unless it hung).`,
+		Example: `  chronik txn abort billing-1
+  chronik txn abort --topic orders --partition 3 --producer 1007 --yes`,
+		Args: func(cmd *cobra.Command, a []string) error {
+			hanging := slices.ContainsFunc([]string{"topic", "partition", "producer"}, cmd.Flags().Changed)
+			switch {
+			case !hanging:
+				return cli.OneArg("transactional id")(cmd, a)
+			case len(a) > 0:
+				return cli.WithHint(cmd, errors.New("a transactional id cannot be given with --topic, --partition and --producer"))
+			case f.topic == "" || f.partition < 0 || f.producer < 0:
+				return cli.WithHint(cmd, errors.New("a hanging transaction is named by --topic, --partition and --producer"))
+			}
+			return nil
+		},
+		RunE: f.run,
+	}
+	f.Add(cmd, "print what was aborted as JSON")
+	f.AddYes(cmd)
+	fl := cmd.Flags()
+	fl.StringVar(&f.topic, "topic", "", "topic in which a transaction hangs")
+	fl.Int32Var(&f.partition, "partition", -1, "its partition")
+	fl.Int64Var(&f.producer, "producer", -1, "producer id of the hanging transaction")
+	return cmd
+}
+
+func (f *txnAbortFlags) run(cmd *cobra.Command, ids []string) error {
+	what := fmt.Sprintf("the transaction of producer %d in %s-%d", f.producer, f.topic, f.partition)
+	if len(ids) > 0 {
+		what = "the open transaction of " + ids[0]
+	}
+	if err := f.Confirm(cmd, cli.Aborting, what, what); err != nil {
+		return err
+	}
+	var done *abortedTxn
+	err := f.WithTransactionClient(cmd, func(ctx context.Context, c *kgo.Client) (err error) {
+		if len(ids) > 0 {
+			done, err = abortTxn(ctx, c, ids[0])
+		} else {
+			done, err = f.abortHanging(ctx, kadm.NewClient(c))
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if f.JSON {
+		return cli.PrintJSON(cmd.OutOrStdout(), done)
+	}
+	if done.ID != nil {
+		_, err = text.Fprintf(cmd.OutOrStdout(), "aborted the transaction of %s in %s; its producer %d is fenced\n", *done.ID, placesOf(done.Partitions), done.ProducerID)
+		return err
+	}
+	_, err = text.Fprintf(cmd.OutOrStdout(), "aborted the transaction of producer %d that hung in %s from offset %d on\n", done.ProducerID, placesOf(done.Partitions), *done.FirstOffset)
+	return err
+}
+
+func placesOf(all []cli.TopicPartitions) string {
+	n := 0
+	for _, t := range all {
+		n += len(t.Partitions)
+	}
+	if n == 1 {
+		return fmt.Sprintf("%s-%d", all[0].Topic, all[0].Partitions[0])
+	}
+	return cli.Count(n, "partition")
+}
+
+// abortTxn takes a transactional id over, as a new producer of that id would, and waits for
+// the end of its transaction. Which end that is the coordinator says: the owner may have been
+// faster.
+func abortTxn(ctx context.Context, c *kgo.Client, id string) (*abortedTxn, error) {
+	a := kadm.NewClient(c)
+	t, err := describeTxn(ctx, a, id)
+	if err != nil {
+		return nil, err
+	}
+	if t.State != cli.TxnOngoing {
+		return nil, fmt.Errorf("transactional id %q has no open transaction: its state is %s", id, t.State)
+	}
+	req := kmsg.NewPtrInitProducerIDRequest()
+	req.TransactionalID, req.TransactionTimeoutMillis = &id, t.TimeoutMs
+	resp, err := req.RequestWith(ctx, c)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil && !errors.Is(err, kerr.ConcurrentTransactions) {
+		return nil, fmt.Errorf("transactional id %q: %w", id, cli.KafkaError(cli.Denied(err, cli.OnTxn(cli.ToWrite, id)), ""))
+	}
+	now := t
+	for now.open() {
+		if err := runtime.Sleep(ctx, txnPause); err != nil {
+			return nil, fmt.Errorf("transactional id %q is in state %s: it still has to end in %s", id, now.State, placesOf(now.Partitions))
+		}
+		if now, err = describeTxn(ctx, a, id); err != nil {
+			return nil, err
+		}
+	}
+	if now.State == "CompleteCommit" {
+		return nil, fmt.Errorf("the transaction of %q was committed at that moment", id)
+	}
+	return &abortedTxn{ID: &id, ProducerID: t.ProducerID, Partitions: t.Partitions}, nil
+}
+
+// abortHanging writes the marker that ends a transaction in one partition.
+func (f *txnAbortFlags) abortHanging(ctx context.Context, a *kadm.Client) (*abortedTxn, error) {
+	where := kadm.TopicsSet{}
+	where.Add(f.topic, f.partition)
+	described, err := cli.RetryDial(ctx, func() (kadm.DescribedProducersTopics, error) { return a.DescribeProducers(ctx, where) })
+	if err != nil {
+		return nil, cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToRead, f.topic)), "")
+	}
+	p := described[f.topic].Partitions[f.partition]
+	if p.Err != nil {
+		return nil, fmt.Errorf("%s-%d: %w", f.topic, f.partition, cli.KafkaError(cli.Denied(p.Err, cli.OnTopic(cli.ToRead, f.topic)), p.ErrMessage))
+	}
+	open, ok := p.ActiveProducers[f.producer]
+	if !ok || open.CurrentTxnStartOffset < 0 {
+		return nil, fmt.Errorf("producer %d has no open transaction in %s-%d", f.producer, f.topic, f.partition)
+	}
+	known, err := listTxns(ctx, a, []int64{f.producer}, []string{cli.TxnOngoing, cli.TxnPrepareCommit, cli.TxnPrepareAbort})
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range known {
+		for _, in := range t.Partitions {
+			if in.Topic == f.topic && slices.Contains(in.Partitions, f.partition) {
+				return nil, fmt.Errorf("it does not hang, it is the transaction of %q: 'chronik txn abort %[1]s' ends it everywhere", t.ID)
+			}
+		}
+	}
+	responses, err := a.WriteTxnMarkers(ctx, kadm.TxnMarkers{
+		ProducerID: open.ProducerID, ProducerEpoch: open.ProducerEpoch, CoordinatorEpoch: max(open.CoordinatorEpoch, 0), Topics: where,
+	})
+	if err == nil {
+		err = responses[f.producer].Topics[f.topic].Partitions[f.partition].Err
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s-%d: %w", f.topic, f.partition, cli.KafkaError(cli.Denied(err, cli.OnCluster(cli.ToAlter)), ""))
+	}
+	return &abortedTxn{ProducerID: f.producer, Partitions: partitionsOf(where), FirstOffset: &open.CurrentTxnStartOffset}, nil
+}

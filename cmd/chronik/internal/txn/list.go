@@ -1,0 +1,90 @@
+package txn
+
+import (
+	"context"
+	"time"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"chronik/cmd/chronik/internal/cli"
+)
+
+type txnListFlags struct {
+	cli.ClientFlags
+	open      bool
+	longer    time.Duration
+	producers []int64
+}
+
+func newTxnList() *cobra.Command {
+	var f txnListFlags
+	cmd := &cobra.Command{
+		Use: "list", Short: "List transactional ids", Aliases: []string{"ls"},
+		Long: `List transactional ids with their states: who has them, and since when the last
+transaction is open.
+
+--json prints an array of objects with transactional_id, state, producer_id,
+producer_epoch, coordinator (the id of the broker that coordinates it), timeout_ms,
+since (null if no transaction is open) and partitions (topic, partitions).`,
+		Example: `  chronik txn list
+  chronik txn list --open-for 1m
+  chronik txn list --json | jq -r '.[] | select(.state == "Ongoing") | .transactional_id'`,
+		Args: cli.Args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return f.WithTransactions(cmd, func(ctx context.Context, a *kadm.Client) error { return f.run(ctx, cmd, a) })
+		},
+	}
+	f.Add(cmd, "print the transactional ids as JSON")
+	fl := cmd.Flags()
+	fl.BoolVarP(&f.open, "open", "o", false, "only those with a transaction under way")
+	fl.DurationVar(&f.longer, "open-for", 0, "only those with a transaction under way for so long")
+	fl.Int64SliceVar(&f.producers, "producer", nil, "only those of these producer ids")
+	return cmd
+}
+
+func (f *txnListFlags) run(ctx context.Context, cmd *cobra.Command, a *kadm.Client) error {
+	var states []string
+	if f.open || f.longer > 0 {
+		states = []string{cli.TxnOngoing, cli.TxnPrepareCommit, cli.TxnPrepareAbort}
+	}
+	infos, err := listTxns(ctx, a, f.producers, states)
+	if err != nil {
+		return err
+	}
+	shown := []Info{}
+	for _, t := range infos {
+		if f.longer == 0 || t.Since != nil && time.Since(*t.Since) >= f.longer {
+			shown = append(shown, t)
+		}
+	}
+	if f.JSON {
+		return cli.PrintJSON(cmd.OutOrStdout(), shown)
+	}
+	w := cli.NewTable(cmd.OutOrStdout(), "transactional id", "state", "open for", "producer", "epoch", "coordinator")
+	for _, t := range shown {
+		w.AppendRow(table.Row{t.ID, t.State, t.age(), t.ProducerID, t.ProducerEpoch, t.Coordinator})
+	}
+	w.Render()
+	return nil
+}
+
+// listTxns returns the transactional ids of some producers in some states, of all without.
+func listTxns(ctx context.Context, a *kadm.Client, producers []int64, states []string) ([]Info, error) {
+	listed, err := cli.RetryDial(ctx, func() (kadm.ListedTransactions, error) { return a.ListTransactions(ctx, producers, states) })
+	if err != nil || len(listed) == 0 {
+		return nil, cli.KafkaError(err, "")
+	}
+	described, err := a.DescribeTransactions(ctx, listed.TransactionalIDs()...)
+	if err != nil {
+		return nil, cli.KafkaError(cli.Denied(err, cli.OnTxn(cli.ToDescribe)), "")
+	}
+	var out []Info
+	for _, d := range described.Sorted() {
+		if d.Err == nil { // else it was forgotten since
+			out = append(out, txnInfoOf(&d))
+		}
+	}
+	return out, nil
+}

@@ -128,7 +128,7 @@ func TestRotationUnderLoad(t *testing.T) {
 		{"user", "create", "alice", "--password-file", writeText(t, "p")},
 		{"user", "create", "bob", "--password-file", writeText(t, "q")},
 		{"acl", "add", "alice", "write", "topic:orders"},
-		{"backup", backup},
+		{"backup", backupDir},
 		{"user", "delete", "bob", "--yes"},
 		{"topic", "delete", "saved", "--yes"},
 		{"topic", "create", "orders", "--partitions", "1"},

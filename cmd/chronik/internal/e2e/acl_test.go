@@ -45,7 +45,7 @@ func TestACLCommands(t *testing.T) {
 	require.Contains(t, n.chronik(t, "", admin("acl", "explain", "admin", "alter", "cluster")...).ok(t).out, "admin is a super user")
 	n.chronik(t, "", admin("acl", "add", "*", "read", "topic:orders-eu", "--deny", "--host", "127.0.0.0/8")...).ok(t)
 	d := into[acl.DecisionInfo](t, n.chronik(t, "", admin("acl", "explain", "bob", "read", "topic:orders-eu", "--host", "127.0.0.1", "--json")...))
-	require.Equal(t, acl.DecisionInfo{false, "by the rule: deny User:* read topic:orders-eu from 127.0.0.0/8", &acl.Info{"User:*", "deny", "read", "topic:orders-eu", "127.0.0.0/8"}}, d)
+	require.Equal(t, acl.DecisionInfo{Allowed: false, Reason: "by the rule: deny User:* read topic:orders-eu from 127.0.0.0/8", Rule: &acl.Info{Principal: "User:*", Permission: "deny", Operation: "read", Resource: "topic:orders-eu", Host: "127.0.0.0/8"}}, d)
 
 	require.Len(t, into[[]acl.Info](t, n.chronik(t, "", admin("acl", "list", "--json")...)), 3)
 	require.Len(t, into[[]acl.Info](t, n.chronik(t, "", admin("acl", "list", "bob", "--json")...)), 2)

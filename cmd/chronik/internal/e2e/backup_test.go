@@ -81,7 +81,7 @@ func TestRestoreBringsBackWhatBackupCopied(t *testing.T) {
 	require.Equal(t, []int{1, 2, 1, 5}, []int{copied.Topics, copied.Partitions, copied.Groups, int(copied.Records)})
 	run("restore", dir).fails(t, cli.ExitFailure, "topic is there already: orders")
 	run("restore", dir, "--prefix", "dry-", "--dry-run").ok(t)
-	require.Equal(t, backup.Restored{copied.Name, 1, 2, 1, 5, copied.Bytes, 1, 0, 0}, into[backup.Restored](t, run("restore", dir, "--prefix", "r-", "--json").ok(t)))
+	require.Equal(t, backup.Restored{Name: copied.Name, Topics: 1, Partitions: 2, Groups: 1, Records: 5, Bytes: copied.Bytes, Renumbered: 1, Users: 0, Rules: 0}, into[backup.Restored](t, run("restore", dir, "--prefix", "r-", "--json").ok(t)))
 
 	want, got := recordsOf(t, run, "orders"), recordsOf(t, run, "r-orders")
 	for i := range want {

@@ -123,7 +123,7 @@ func TestClusterFeatures(t *testing.T) {
 	require.Contains(t, out, "level 1 is finalized, all nodes support 2")
 	require.Regexp(t, `(?m)^ +1 +n1 +v9 +2$`, out)
 	l := into[cluster.Levels](t, chronik(t, "", "cluster", "features", "--json"))
-	require.Equal(t, cluster.Levels{Level: 1, UpgradeTo: 2, Nodes: []cluster.NodeLevel{{1, "n1", "v9", 2}}}, l)
+	require.Equal(t, cluster.Levels{Level: 1, UpgradeTo: 2, Nodes: []cluster.NodeLevel{{ID: 1, Name: "n1", Version: "v9", MaxLevel: 2}}}, l)
 	require.Len(t, *requests, 2)
 	requests = fakeAdmin(t, adminapi.Progress{Steps: []string{"goes"}, Waiting: []string{"w"}}, adminapi.Progress{Done: true, Steps: []string{}, Waiting: []string{}})
 	require.Equal(t, "goes\nwaiting: w\n", chronik(t, "", "cluster", "features", "upgrade").ok(t).out)

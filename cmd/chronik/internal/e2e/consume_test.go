@@ -200,7 +200,7 @@ func TestConsumeInterruptCommitsAndLeaves(t *testing.T) {
 	d := into[group.Description](t, chronik(t, "", "group", "describe", "g", "--json"))
 	require.Equal(t, "Stable", d.State)
 	require.Len(t, d.Members, 1)
-	require.Equal(t, []cli.TopicPartitions{{"t", []int32{0, 1}}}, d.Members[0].Assignment)
+	require.Equal(t, []cli.TopicPartitions{{Topic: "t", Partitions: []int32{0, 1}}}, d.Members[0].Assignment)
 	require.Equal(t, "range", d.Protocol)
 	require.Contains(t, chronik(t, "", "group", "describe", "g").ok(t).out, "t 0,1")
 	require.Equal(t, "g", into[[]group.Info](t, chronik(t, "", "group", "list", "--json"))[0].Group)

@@ -68,6 +68,6 @@ func TestDumpSegmentShowsDamage(t *testing.T) {
 
 func TestDumpWALOfNothing(t *testing.T) {
 	dir := t.TempDir()
-	chronik(t, "", "dump", "wal", dir).fails(t, cli.ExitFailure, dir+" holds no write-ahead log")
+	chronik(t, "", "dump", "wal", dir).fails(t, cli.ExitFailure, dir+" contains no write-ahead log")
 	chronik(t, "", "dump", "wal", "--data-dir", dir).fails(t, cli.ExitFailure, "no such file")
 }

@@ -53,7 +53,7 @@ func TestTxnLife(t *testing.T) {
 	open := into[[]txn.Info](t, chronik(t, "", "txn", "list", "--open", "--json"))
 	require.Len(t, open, 1)
 	require.Equal(t, "owner", open[0].ID)
-	require.Equal(t, []cli.TopicPartitions{{"t", []int32{0}}}, open[0].Partitions)
+	require.Equal(t, []cli.TopicPartitions{{Topic: "t", Partitions: []int32{0}}}, open[0].Partitions)
 	require.Regexp(t, `(?m)^x +CompleteAbort +- `, chronik(t, "", "txn", "list").ok(t).out)
 	require.Empty(t, into[[]txn.Info](t, chronik(t, "", "txn", "list", "--open-for", "1h", "--json")))
 	d := into[txn.Description](t, chronik(t, "", "txn", "describe", "owner", "--json"))

@@ -32,7 +32,7 @@ func TestUsersLogIn(t *testing.T) {
 	n.chronik(t, "", "user", "passwd", "bob", "--password-file", file("x")).fails(t, cli.ExitFailure, `there is no user "bob"`)
 	n.chronik(t, "", "user", "create", "bob").fails(t, cli.ExitUsage, "--password-file")
 	users := into[[]cli.UserInfo](t, n.chronik(t, "", "user", "list", "--json"))
-	require.Equal(t, []cli.UserInfo{{"alice", []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}}}, users)
+	require.Equal(t, []cli.UserInfo{{User: "alice", Mechanisms: []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}}}, users)
 	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
 		n.chronik(t, "a\n", as(mechanism, first, "produce", "t")...).ok(t)
 		require.Contains(t, n.chronik(t, "", as(mechanism, first, "consume", "t", "--until-end")...).ok(t).out, "a\n")

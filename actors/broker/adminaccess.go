@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/serve/conn"
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/actors/serve/httpapi"
 	"chronik/actors/serve/sasl"
 	"chronik/actors/serve/sasl/oauth"
 	"chronik/cluster/authz"
@@ -40,9 +40,9 @@ func (a *AdminAccess) validate() error {
 }
 
 // adminAccess returns the authentication, authorization and auditing of the admin API.
-func (b *Broker) adminAccess() (a admin.Access) {
+func (b *Broker) adminAccess() (a httpapi.Access) {
 	a.Done = func(r *http.Request, user string, status int, body string) {
-		b.audit.AdminRequest(r, user, status, admin.Handled(r), body)
+		b.audit.AdminRequest(r, user, status, httpapi.Handled(r), body)
 	}
 	if b.certs.admin != nil {
 		a.TLS, a.Track = b.certs.admin.Config(), b.certs.admin.Track
@@ -69,7 +69,7 @@ func (b *Broker) adminUser(gate *sasl.Gate, r *http.Request) (string, error) {
 	}
 	user, password, given := r.BasicAuth()
 	if !given {
-		return "", admin.ErrLogin
+		return "", httpapi.ErrLogin
 	}
 	image := b.node.Image.Load()
 	if image == nil {
@@ -82,7 +82,7 @@ func (b *Broker) adminUser(gate *sasl.Gate, r *http.Request) (string, error) {
 		}
 	}
 	gate.Hold(r.Context())
-	return logins[0].user, admin.ErrLogin
+	return logins[0].user, httpapi.ErrLogin
 }
 
 // adminRights returns the check for DESCRIBE, or ALTER, on the cluster.

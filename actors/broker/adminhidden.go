@@ -6,14 +6,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/actors/serve/httpapi"
 	"chronik/cluster/authz"
 )
 
 // adminHidden returns the names that the admin API withholds from a user: those for which a deny
 // ACL covers DESCRIBE. A missing allow ACL hides nothing, so that a monitoring user needs no more
 // than DESCRIBE on the cluster.
-func (b *Broker) adminHidden(user string, r *http.Request) admin.Hidden {
+func (b *Broker) adminHidden(user string, r *http.Request) httpapi.Hidden {
 	authorizer, image := b.authorizer(), b.node.Image.Load()
 	if authorizer == nil || image == nil {
 		return nil

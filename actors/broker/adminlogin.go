@@ -11,7 +11,7 @@ import (
 
 	"chronik/actors/serve/audit"
 	"chronik/actors/serve/certs"
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/actors/serve/httpapi"
 	"chronik/cluster/metafsm"
 	"chronik/protocol/scram"
 )
@@ -51,7 +51,7 @@ func hasPassword(image *metafsm.Image) func(user string) bool {
 
 // countAdminFailures adds audit records and the metric of failed authentications to a. A request
 // without credentials does not count, because browsers begin with one.
-func (b *Broker) countAdminFailures(a *admin.Access) {
+func (b *Broker) countAdminFailures(a *httpapi.Access) {
 	failed := prometheus.NewCounter(prometheus.CounterOpts{
 		Namespace: "chronik", Subsystem: "admin", Name: "failed_logins_total",
 		Help: "Passwords, tokens and client certificates that the admin API rejected.",
@@ -68,7 +68,7 @@ func (b *Broker) countAdminFailures(a *admin.Access) {
 	}
 	a.User = func(r *http.Request) (string, error) {
 		user, err := authenticate(r)
-		if errors.Is(err, admin.ErrLogin) && r.Header.Get("Authorization") != "" {
+		if errors.Is(err, httpapi.ErrLogin) && r.Header.Get("Authorization") != "" {
 			failed.Inc()
 		}
 		b.auditAdminLogin(r, user, err)
@@ -87,7 +87,7 @@ func (b *Broker) auditAdminLogin(r *http.Request, user string, err error) {
 	case strings.EqualFold(scheme, "Bearer"):
 		a.Mechanism = audit.Bearer
 	}
-	if err == admin.ErrLogin { //nolint:errorlint // a wrapped one has its own reason
+	if err == httpapi.ErrLogin { //nolint:errorlint // a wrapped one has its own reason
 		a.Err = errors.New("invalid credentials")
 	}
 	b.audit.Authenticated(a)

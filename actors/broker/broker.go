@@ -21,7 +21,7 @@ import (
 	"chronik/actors/serve/audit"
 	"chronik/actors/serve/conn"
 	"chronik/actors/serve/handlers"
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/actors/serve/httpapi"
 	"chronik/actors/serve/sasl/oauth"
 	"chronik/cluster/metafsm"
 )
@@ -62,7 +62,7 @@ type Broker struct {
 type servers struct {
 	kafka     []*conn.Server // one for each listener
 	handler   *handlers.Handler
-	admin     *admin.Server
+	admin     *httpapi.Server
 	kafkaLns  []net.Listener
 	adminLn   net.Listener
 	budget    *conn.Budget

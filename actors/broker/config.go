@@ -71,7 +71,7 @@ type Config struct {
 	// "127.0.0.1:9644".
 	AdminAddr string
 	// AdminNames are further host names under which AdminAddr is asked, as through a proxy;
-	// admin.AnyName stands for all. The node's addresses, its own host name and those that it
+	// httpapi.AnyName stands for all. The node's addresses, its own host name and those that it
 	// tells others are known.
 	AdminNames []string
 	// AdminAccess says who may use AdminAddr. Default: everybody who reaches it.

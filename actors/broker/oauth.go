@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"chronik/actors/serve/httpapi/admin"
+	"chronik/actors/serve/httpapi"
 	"chronik/actors/serve/sasl"
 	"chronik/actors/serve/sasl/oauth"
 )
@@ -32,11 +32,11 @@ func (b *Broker) openTokens() (err error) {
 	return err
 }
 
-// tokenError is an [admin.ErrLogin] with the reason for which a token was rejected.
+// tokenError is an [httpapi.ErrLogin] with the reason for which a token was rejected.
 type tokenError struct{ reason error }
 
 func (e tokenError) Error() string { return e.reason.Error() }
-func (tokenError) Unwrap() error   { return admin.ErrLogin }
+func (tokenError) Unwrap() error   { return httpapi.ErrLogin }
 
 // bearerUser authenticates an admin API request by its bearer token.
 func (b *Broker) bearerUser(ctx context.Context, token string) (string, error) {

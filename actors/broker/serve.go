@@ -13,6 +13,7 @@ import (
 	"chronik/actors/node/core"
 	"chronik/actors/serve/conn"
 	"chronik/actors/serve/handlers"
+	"chronik/actors/serve/httpapi"
 	"chronik/actors/serve/httpapi/admin"
 	"chronik/actors/serve/sasl"
 	"chronik/cluster/metafsm"
@@ -21,11 +22,14 @@ import (
 func (b *Broker) serveAdmin() {
 	x := b.node.Monitor
 	b.registerInfoMetrics()
-	b.servers.admin = admin.New(admin.Options{
+	routes := admin.Routes(admin.Options{
 		Ready: x.NotReady, Serving: x.NotServing, Degraded: b.degraded, Health: x.Unhealthy,
 		Gatherer: b.registry, Cluster: x.Cluster, Diagnosis: x.Diagnosis, Overview: x.Overview,
 		Change: b.node.Change, CanStop: b.node.CanStop, Chaos: b.chaosAgent, Topics: b.node.Integrity.Topics, Compare: b.node.Integrity.Compare,
-		Invite: b.invite, Rotation: b.rotationStatus, Policies: policyPort{b}, Names: b.ownNames(), Access: b.adminAccess(), ConnsMax: adminConnsMax(maxOpenFiles()),
+		Invite: b.invite, Rotation: b.rotationStatus, Policies: policyPort{b},
+	})
+	b.servers.admin = httpapi.New(httpapi.Options{
+		Routes: routes, Names: b.ownNames(), Access: b.adminAccess(), ConnsMax: adminConnsMax(maxOpenFiles()),
 	}, b.servers.adminLn)
 	b.servers.wg.Go(func() {
 		if err := b.servers.admin.Serve(); err != nil {

@@ -161,3 +161,6 @@ func Refuse(format string, a ...any) error { return &Refusal{Reason: fmt.Sprintf
 
 // Error returns the sentence.
 func (r *Refusal) Error() string { return r.Reason }
+
+// HTTPStatus returns 409.
+func (*Refusal) HTTPStatus() int { return statusConflict }

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"chronik/actors/serve/httpapi"
 	"chronik/actors/serve/httpapi/admin"
 	"chronik/internal/tier"
 	"chronik/protocol/adminapi"
@@ -20,11 +21,17 @@ import (
 
 func serve(t *testing.T, opts admin.Options) string {
 	t.Helper()
+	return serveWith(t, opts, httpapi.Options{})
+}
+
+func serveWith(t *testing.T, opts admin.Options, server httpapi.Options) string {
+	t.Helper()
 	none := func() []string { return nil }
 	opts.Ready, opts.Health, opts.Gatherer = none, none, prometheus.NewRegistry()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	s := admin.New(opts, ln)
+	server.Routes = admin.Routes(opts)
+	s := httpapi.New(server, ln)
 	served := make(chan error, 1)
 	go func() { served <- s.Serve() }()
 	t.Cleanup(func() {
@@ -100,7 +107,7 @@ func TestCompareQueries(t *testing.T) {
 	for path, want := range map[string]string{
 		"topics": `[{"name":"t","partitions":3}]`,
 		"compare?topic=t&partition=2&from=3&to=9":  `"topic":"t"`,
-		"compare?partition=2":                      "names no topic",
+		"compare?partition=2":                      "topic is required",
 		"compare?topic=t":                          `partition \"\" is not a number`,
 		"compare?topic=t&partition=-1":             "is not a number",
 		"compare?topic=t&partition=0&from=x":       `from \"x\" is not an offset`,

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"chronik/actors/chaos"
-
+	"chronik/actors/serve/httpapi"
 	"chronik/protocol/adminapi"
 )
 
@@ -23,66 +23,58 @@ type Chaos interface {
 	Status() chaos.Status
 }
 
-// ErrChaosForbidden results in status 403.
-var ErrChaosForbidden = errors.New("this node does not let itself be broken: start it with --chaos to allow fault injection")
+// ErrChaosForbidden is the error of a node that runs without --chaos.
+var ErrChaosForbidden = httpapi.Errorf(http.StatusForbidden, "fault injection is disabled on this node: start it with --chaos")
 
-func chaosStatus(w http.ResponseWriter, r *http.Request, c Chaos) {
-	status, hidden := c.Status(), hiddenFrom(r)
-	status.Active, status.Ended = hidden.faults(status.Active), hidden.faults(status.Ended)
-	answer(w, http.StatusOK, status)
+// injector returns the fault injector, or why it is unavailable.
+func (a api) injector() (Chaos, error) {
+	if a.opts.Chaos == nil {
+		return nil, ErrChaosForbidden
+	}
+	return a.opts.Chaos()
 }
 
-func clearFaults(w http.ResponseWriter, r *http.Request, c Chaos) {
-	n, err := c.ClearAll(r.Context())
-	answerChaos(w, adminapi.Cleared{Cleared: n}, err)
+func (a api) chaosAvailable() error {
+	_, err := a.injector()
+	return err
 }
 
-func clearFault(w http.ResponseWriter, r *http.Request, c Chaos) {
+// withInjector calls f with the fault injector and gives its error an HTTP status.
+func withInjector[T any](a api, f func(Chaos) (T, error)) (result T, err error) {
+	c, err := a.injector()
+	if err != nil {
+		return result, err
+	}
+	result, err = f(c)
+	if _, refused := errors.AsType[*chaos.Refusal](err); refused {
+		err = httpapi.Errorf(http.StatusConflict, "%v", err)
+	} else if errors.Is(err, chaos.ErrNotFound) {
+		err = httpapi.Errorf(http.StatusNotFound, "%v", err)
+	}
+	return result, err
+}
+
+func (a api) chaosStatus(r *http.Request) (chaos.Status, error) {
+	return withInjector(a, func(c Chaos) (chaos.Status, error) {
+		status, h := c.Status(), hiddenFrom(r)
+		status.Active, status.Ended = h.faults(status.Active), h.faults(status.Ended)
+		return status, nil
+	})
+}
+
+func (a api) injectFault(r *http.Request, req chaos.Request) (chaos.Fault, error) {
+	return withInjector(a, func(c Chaos) (chaos.Fault, error) { return c.Inject(r.Context(), req) })
+}
+
+func (a api) clearFaults(r *http.Request) (adminapi.Cleared, error) {
+	n, err := withInjector(a, func(c Chaos) (int, error) { return c.ClearAll(r.Context()) })
+	return adminapi.Cleared{Cleared: n}, err
+}
+
+func (a api) clearFault(r *http.Request) (adminapi.Cleared, error) {
 	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
 	if err != nil {
-		answer(w, http.StatusBadRequest, failure{"a fault's id is a number"})
-		return
+		return adminapi.Cleared{}, httpapi.Errorf(http.StatusBadRequest, "fault id %q is not a number", r.PathValue("id"))
 	}
-	answerChaos(w, adminapi.Cleared{Cleared: 1}, c.Clear(r.Context(), id))
-}
-
-// withChaos rejects requests if fault injection is disabled or unavailable.
-func (a api) withChaos(serve func(http.ResponseWriter, *http.Request, Chaos)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		if a.opts.Chaos == nil {
-			answer(w, http.StatusForbidden, failure{ErrChaosForbidden.Error()})
-			return
-		}
-		c, err := a.opts.Chaos()
-		if err != nil {
-			answerChaos(w, nil, err)
-			return
-		}
-		serve(w, r, c)
-	}
-}
-
-func injectFault(w http.ResponseWriter, r *http.Request, c Chaos) {
-	var req chaos.Request
-	if !readJSON(w, r, &req) {
-		return
-	}
-	f, err := c.Inject(r.Context(), req)
-	answerChaos(w, f, err)
-}
-
-func answerChaos(w http.ResponseWriter, body any, err error) {
-	refusal := (*chaos.Refusal)(nil)
-	switch {
-	case err == nil:
-		answer(w, http.StatusOK, body)
-	case errors.Is(err, ErrChaosForbidden):
-		answer(w, http.StatusForbidden, failure{err.Error()})
-	case errors.Is(err, chaos.ErrNotFound):
-		answer(w, http.StatusNotFound, failure{err.Error()})
-	case errors.As(err, &refusal):
-		answer(w, http.StatusConflict, failure{err.Error()})
-	default:
-		answer(w, http.StatusServiceUnavailable, failure{err.Error()})
-	}
+	return withInjector(a, func(c Chaos) (adminapi.Cleared, error) { return adminapi.Cleared{Cleared: 1}, c.Clear(r.Context(), id) })
 }

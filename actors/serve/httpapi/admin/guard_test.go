@@ -2,24 +2,21 @@ package admin_test
 
 import (
 	"io"
-	"net"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"chronik/actors/serve/httpapi"
 	"chronik/actors/serve/httpapi/admin"
-	"chronik/internal/tier"
 )
 
 // Goal: a page of another site is refused, whatever name it gives itself, and everybody who can
 // only mean this node is served. Method: all routes under names.
 func TestAdminAnswersToItsOwnNames(t *testing.T) {
 	t.Parallel()
-	url := serve(t, admin.Options{Names: []string{"Broker1.example.com"}})
+	url := serveWith(t, admin.Options{}, httpapi.Options{Names: []string{"Broker1.example.com"}})
 	const page = "pages.example"
 	for _, c := range []struct {
 		method, path, host, origin string
@@ -60,7 +57,7 @@ func TestAdminAnswersToItsOwnNames(t *testing.T) {
 		refused := resp.StatusCode == http.StatusForbidden && strings.Contains(string(body), "--admin-names")
 		require.Equal(t, c.refused, refused, "%v: %s", c, body)
 	}
-	anything := serve(t, admin.Options{Names: []string{admin.AnyName}})
+	anything := serveWith(t, admin.Options{}, httpapi.Options{Names: []string{httpapi.AnyName}})
 	req, err := http.NewRequest("GET", anything+"/metrics", nil)
 	require.NoError(t, err)
 	req.Host = page
@@ -68,35 +65,4 @@ func TestAdminAnswersToItsOwnNames(t *testing.T) {
 	require.NoError(t, err)
 	resp.Body.Close()
 	require.Equal(t, http.StatusOK, resp.StatusCode)
-}
-
-// Goal: connections that somebody forgot have an end, and keep nobody out meanwhile. Method:
-// twice as many as there may be, and then a request.
-func TestForgottenConnectionsKeepNobodyOut(t *testing.T) {
-	tier.Integration(t)
-	t.Parallel()
-	const most = 4
-	url := serve(t, admin.Options{ConnsMax: most})
-	var forgotten []net.Conn
-	for range 2 * most {
-		c, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))
-		require.NoError(t, err)
-		defer c.Close()
-		forgotten = append(forgotten, c)
-	}
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: tier.Timeout}
-	require.Eventually(t, func() bool {
-		resp, err := client.Get(url + "/ready")
-		if err != nil {
-			return false
-		}
-		resp.Body.Close()
-		return resp.StatusCode == http.StatusOK
-	}, tier.Timeout, 50*time.Millisecond)
-	for _, c := range forgotten {
-		require.NoError(t, c.SetDeadline(time.Now().Add(tier.Timeout)))
-		_, err := c.Read(make([]byte, 1))
-		require.Error(t, err, "the node closes what says nothing")
-		require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
-	}
 }

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"net/http"
 	"regexp"
 	"slices"
@@ -10,43 +9,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/chaos"
-
+	"chronik/actors/serve/httpapi"
 	"chronik/protocol/adminapi"
 )
 
-// Hidden reports whether the name of a topic, group or transactional id is withheld from the user
-// of a request. A nil Hidden withholds nothing. Its methods never modify their arguments.
-type Hidden func(kind kmsg.ACLResourceType, name string) bool
+// filter removes hidden names from responses. Its methods never modify their arguments.
+type filter httpapi.Hidden
+
+func hiddenFrom(r *http.Request) filter { return filter(httpapi.HiddenFrom(r)) }
 
 // hiddenName replaces a name where the entry that holds it must remain.
 const hiddenName = "(hidden)"
 
-// hiddenKey is the context key of a request's [Hidden].
-type hiddenKey struct{}
+func (h filter) topic(name string) bool { return h != nil && h(kmsg.ACLResourceTypeTopic, name) }
 
-// hide attaches to an authorized request what its user must not see. The callers of a public
-// route are not authenticated, so they see no name.
-func (a *Access) hide(r *http.Request, user string, needed permission) *http.Request {
-	var h Hidden
-	switch {
-	case a.isOpen():
-		return r
-	case needed == public:
-		h = func(kmsg.ACLResourceType, string) bool { return true }
-	case a.Hidden != nil:
-		h = a.Hidden(user, r)
-	}
-	return r.WithContext(context.WithValue(r.Context(), hiddenKey{}, h))
-}
-
-func hiddenFrom(r *http.Request) Hidden {
-	h, _ := r.Context().Value(hiddenKey{}).(Hidden)
-	return h
-}
-
-func (h Hidden) topic(name string) bool { return h != nil && h(kmsg.ACLResourceTypeTopic, name) }
-
-func (h Hidden) group(name string) bool { return h != nil && h(kmsg.ACLResourceTypeGroup, name) }
+func (h filter) group(name string) bool { return h != nil && h(kmsg.ACLResourceTypeGroup, name) }
 
 // without returns a copy of all without the elements that are hidden.
 func without[T any](all []T, hidden func(T) bool) []T {
@@ -58,7 +35,7 @@ func without[T any](all []T, hidden func(T) bool) []T {
 var partitionInText = regexp.MustCompile(`partition(?:/([\w.-]+)| ([\w.-]+)-\d+\b)`)
 
 // text replaces the hidden topics in the partition names of a text.
-func (h Hidden) text(s string) string {
+func (h filter) text(s string) string {
 	if h == nil {
 		return s
 	}
@@ -73,7 +50,7 @@ func (h Hidden) text(s string) string {
 	})
 }
 
-func (h Hidden) texts(all []string) []string {
+func (h filter) texts(all []string) []string {
 	all = slices.Clone(all)
 	for i := range all {
 		all[i] = h.text(all[i])
@@ -81,7 +58,7 @@ func (h Hidden) texts(all []string) []string {
 	return all
 }
 
-func (h Hidden) cluster(c *adminapi.Cluster) *adminapi.Cluster {
+func (h filter) cluster(c *adminapi.Cluster) *adminapi.Cluster {
 	if h == nil || c == nil {
 		return c
 	}
@@ -95,7 +72,7 @@ func (h Hidden) cluster(c *adminapi.Cluster) *adminapi.Cluster {
 	return &out
 }
 
-func (h Hidden) overview(o *adminapi.Overview) *adminapi.Overview {
+func (h filter) overview(o *adminapi.Overview) *adminapi.Overview {
 	out := *o
 	out.Cluster, out.Findings = h.cluster(o.Cluster), h.findings(o.Findings)
 	out.Topics = without(o.Topics, func(t adminapi.TopicLoad) bool { return h.topic(t.Topic) })
@@ -104,7 +81,7 @@ func (h Hidden) overview(o *adminapi.Overview) *adminapi.Overview {
 }
 
 // findings keeps every finding, so that a cluster with a problem never looks healthy.
-func (h Hidden) findings(all []adminapi.Finding) []adminapi.Finding {
+func (h filter) findings(all []adminapi.Finding) []adminapi.Finding {
 	if h == nil {
 		return all
 	}
@@ -124,7 +101,7 @@ func (h Hidden) findings(all []adminapi.Finding) []adminapi.Finding {
 
 // isInText reports whether the sentences of a finding hold a hidden name. A finding lists each
 // topic and group that they name. Those of a finding about shards name none.
-func (h Hidden) isInText(f *adminapi.Finding) bool {
+func (h filter) isInText(f *adminapi.Finding) bool {
 	if f.Shard != 0 || len(f.Shards) > 0 {
 		return false
 	}
@@ -134,7 +111,7 @@ func (h Hidden) isInText(f *adminapi.Finding) bool {
 		slices.ContainsFunc(f.Groups, func(g string) bool { return h.group(g) && strings.Contains(text, g) })
 }
 
-func (h Hidden) faults(all []chaos.Fault) []chaos.Fault {
+func (h filter) faults(all []chaos.Fault) []chaos.Fault {
 	all = slices.Clone(all)
 	for i := range all {
 		all[i].Target, all[i].Hits = h.text(all[i].Target), h.texts(all[i].Hits)

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/chaos"
-
+	"chronik/actors/serve/httpapi"
 	"chronik/protocol/adminapi"
 )
 
@@ -82,26 +82,26 @@ func namesEverywhere() Options {
 func TestNoRouteShowsHiddenNames(t *testing.T) {
 	t.Parallel()
 	access := namedUsers()
-	access.Hidden = func(user string, _ *http.Request) Hidden {
+	access.Hidden = func(user string, _ *http.Request) httpapi.Hidden {
 		if user == "operator" {
 			return nil
 		}
 		return func(_ kmsg.ACLResourceType, name string) bool { return strings.HasPrefix(name, "secret") }
 	}
-	routes := api{namesEverywhere()}.routes()
-	h, unsecured := newHandler(routes, access, nil), newHandler(routes, &Access{}, nil)
+	routes := Routes(namesEverywhere())
+	h, unsecured := httpapi.NewHandler(routes, access, nil), httpapi.NewHandler(routes, &httpapi.Access{}, nil)
 	for _, rt := range routes {
-		if rt.permission == alter {
+		if rt.Permission == httpapi.Alter {
 			continue
 		}
-		path := rt.path + "?topic=orders&partition=0"
-		all := call(t, unsecured, "", rt.method, path, "")
-		seen := call(t, h, "viewer", rt.method, path, "")
+		path := rt.Path + "?topic=orders&partition=0"
+		all := call(t, unsecured, "", rt.Method, path, "")
+		seen := call(t, h, "viewer", rt.Method, path, "")
 		require.Equal(t, all.Code, seen.Code, path)
 		require.NotContains(t, seen.Body.String(), "secret", path)
 		require.Equal(t, strings.Contains(all.Body.String(), "orders"), strings.Contains(seen.Body.String(), "orders"), path)
-		if rt.permission == describe {
-			require.Equal(t, all.Body.String(), call(t, h, "operator", rt.method, path, "").Body.String(), path)
+		if rt.Permission == httpapi.Describe {
+			require.Equal(t, all.Body.String(), call(t, h, "operator", rt.Method, path, "").Body.String(), path)
 		}
 	}
 	findings := call(t, h, "viewer", http.MethodGet, "/api/v1/doctor", "").Body.String()

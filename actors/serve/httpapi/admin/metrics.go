@@ -25,7 +25,7 @@ func (a api) metrics(w http.ResponseWriter, r *http.Request) {
 	promhttp.HandlerFor(gatherer, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 }
 
-func (h Hidden) label(l *dto.LabelPair) bool {
+func (h filter) label(l *dto.LabelPair) bool {
 	switch l.GetName() {
 	case "topic":
 		return h.topic(l.GetValue())

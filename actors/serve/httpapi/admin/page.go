@@ -39,11 +39,10 @@ type pageData struct {
 // page serves the overview for people.
 func (a api) page(w http.ResponseWriter, r *http.Request) {
 	status, data := http.StatusOK, pageData{}
-	o, err := a.opts.Overview(r.Context())
+	o, err := a.overview(r)
 	if err != nil {
 		status, data.Problem = http.StatusServiceUnavailable, err.Error()
 	} else {
-		o = hiddenFrom(r).overview(o)
 		first := *o
 		slices.SortFunc(first.Topics, func(a, b adminapi.TopicLoad) int {
 			return cmp.Or(cmp.Compare(b.InRate+b.OutRate, a.InRate+a.OutRate), cmp.Compare(b.BytesIn+b.BytesOut, a.BytesIn+a.BytesOut), cmp.Compare(a.Topic, b.Topic))

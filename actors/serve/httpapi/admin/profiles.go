@@ -11,5 +11,5 @@ import (
 func commandLine(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	io.WriteString(w, os.Args[0]) //nolint:errcheck,gosec // the client went away; plain text
+	io.WriteString(w, os.Args[0]) //nolint:errcheck,gosec // the client has disconnected; plain text
 }

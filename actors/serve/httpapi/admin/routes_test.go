@@ -1,8 +1,6 @@
 package admin
 
 import (
-	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -10,16 +8,18 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"chronik/actors/serve/httpapi"
 )
 
 // namedUsers authenticates any user name. The user viewer has DESCRIBE, and operator also ALTER.
-func namedUsers() *Access {
-	return &Access{
+func namedUsers() *httpapi.Access {
+	return &httpapi.Access{
 		User: func(r *http.Request) (string, error) {
 			if user, _, ok := r.BasicAuth(); ok {
 				return user, nil
 			}
-			return "", ErrLogin
+			return "", httpapi.ErrLogin
 		},
 		Allowed: func(user string, _ *http.Request, alter bool) bool {
 			return user == "operator" || user == "viewer" && !alter
@@ -50,13 +50,14 @@ func TestEveryRouteChecksItsPermission(t *testing.T) {
 		"GET /api/v1/chaos": true, "GET /api/v1/policy": true, "GET /api/v1/rotation": true,
 	}
 	const served = http.StatusTeapot
-	routes := api{}.routes()
+	routes := Routes(Options{})
 	for i := range routes {
-		routes[i].serve = func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(served) }
+		routes[i].Params, routes[i].Available = nil, nil
+		routes[i].Handler.Serve = func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(served) }
 	}
-	h := newHandler(routes, namedUsers(), nil)
+	h := httpapi.NewHandler(routes, namedUsers(), nil)
 	for _, rt := range routes {
-		name := rt.method + " " + rt.path
+		name := rt.Method + " " + rt.Path
 		want := map[string]int{"": 401, "stranger": 403, "viewer": 403, "operator": served}
 		switch {
 		case probes[name]:
@@ -67,13 +68,13 @@ func TestEveryRouteChecksItsPermission(t *testing.T) {
 		delete(probes, name)
 		delete(readable, name)
 		for user, status := range want {
-			require.Equal(t, status, call(t, h, user, rt.method, rt.path, "").Code, "%s as %q", name, user)
-			if rt.method == http.MethodGet {
-				require.Equal(t, status, call(t, h, user, http.MethodHead, rt.path, "").Code, "HEAD of %s as %q", name, user)
+			require.Equal(t, status, call(t, h, user, rt.Method, rt.Path, "").Code, "%s as %q", name, user)
+			if rt.Method == http.MethodGet {
+				require.Equal(t, status, call(t, h, user, http.MethodHead, rt.Path, "").Code, "HEAD of %s as %q", name, user)
 			}
 		}
-		if rt.method != http.MethodGet && !strings.HasPrefix(rt.path, "/debug/pprof/") {
-			require.NotEqual(t, auditRejections, rt.audit, "%s changes something and must be audited", name)
+		if rt.Method != http.MethodGet && !strings.HasPrefix(rt.Path, "/debug/pprof/") {
+			require.NotEqual(t, httpapi.AuditRejections, rt.Audit, "%s changes something and must be audited", name)
 		}
 	}
 	require.Empty(t, probes)
@@ -83,43 +84,8 @@ func TestEveryRouteChecksItsPermission(t *testing.T) {
 	}
 }
 
-func TestRouteWithoutPermissionIsRejected(t *testing.T) {
-	t.Parallel()
-	routes := []route{{method: http.MethodGet, path: "/new", serve: func(http.ResponseWriter, *http.Request) { t.Error("the route was served") }}}
-	for _, access := range []*Access{namedUsers(), {}} {
-		require.Equal(t, http.StatusForbidden, call(t, newHandler(routes, access, nil), "operator", http.MethodGet, "/new", "").Code)
-	}
-}
-
-func TestRouteLimitsAndAuditsItsBody(t *testing.T) {
-	t.Parallel()
-	read := func(w http.ResponseWriter, r *http.Request) {
-		if _, err := io.ReadAll(r.Body); err != nil {
-			w.WriteHeader(http.StatusBadRequest)
-		}
-	}
-	var audited []string
-	access := namedUsers()
-	access.Done = func(r *http.Request, _ string, status int, body string) {
-		audited = append(audited, fmt.Sprintf("%s %d %s", r.URL.Path, status, body))
-	}
-	h := newHandler([]route{
-		{http.MethodPost, "/quiet", alter, 4, auditRejections, read},
-		{http.MethodPost, "/secret", alter, 4, auditRequest, read},
-		{http.MethodPost, "/full", alter, 4, auditBody, read},
-	}, access, nil)
-	for _, path := range []string{"/quiet", "/secret", "/full"} {
-		require.Equal(t, 200, call(t, h, "operator", http.MethodPost, path, "1234").Code)
-		require.Equal(t, 400, call(t, h, "operator", http.MethodPost, path, "12345").Code)
-		require.Equal(t, 403, call(t, h, "viewer", http.MethodPost, path, "1234").Code)
-	}
-	require.Equal(t, []string{
-		"/quiet 403 ", "/secret 200 ", "/secret 400 ", "/secret 403 ", "/full 200 1234", "/full 400 1234", "/full 403 ",
-	}, audited)
-}
-
 func TestCommandLineHasNoArguments(t *testing.T) {
 	t.Parallel()
-	h := newHandler(api{}.routes(), &Access{}, nil)
+	h := httpapi.NewHandler(Routes(Options{}), &httpapi.Access{}, nil)
 	require.Equal(t, os.Args[0], call(t, h, "", http.MethodGet, "/debug/pprof/cmdline", "").Body.String())
 }

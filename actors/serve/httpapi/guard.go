@@ -1,7 +1,6 @@
-package admin
+package httpapi
 
 import (
-	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -18,17 +17,17 @@ var privateDomains = []string{"localhost", "local", "internal", "svc", "home.arp
 
 // guarded rejects requests from pages of other web sites. Such a page can resolve its own host
 // name to the node's address (DNS rebinding), so only the Host header identifies it. anyHost
-// skips that check for the probes, because some load balancers send names of their own.
+// skips that check for public routes, because some load balancers send names of their own.
 func guarded(next http.Handler, names []string, anyHost bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !anyHost && !isOwnName(hostOf(r.Host), names) {
-			refuseName(w, hostOf(r.Host))
+			rejectName(w, hostOf(r.Host))
 			return
 		}
 		for _, origin := range r.Header.Values("Origin") {
 			u, err := url.Parse(origin)
 			if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || !isOwnName(u.Hostname(), names) {
-				refuseName(w, origin)
+				rejectName(w, origin)
 				return
 			}
 		}
@@ -36,9 +35,9 @@ func guarded(next http.Handler, names []string, anyHost bool) http.Handler {
 	})
 }
 
-func refuseName(w http.ResponseWriter, name string) {
-	answer(w, http.StatusForbidden, failure{fmt.Sprintf(
-		"this node is not called %q: ask at its address, or add the name to the node's --admin-names", name)})
+func rejectName(w http.ResponseWriter, name string) {
+	writeError(w, Errorf(http.StatusForbidden,
+		"%q is not a known host name of this node: use its IP address, or add the name to its --admin-names", name))
 }
 
 // hostOf returns the host of HOST[:PORT].

@@ -1,4 +1,4 @@
-package admin
+package httpapi
 
 import (
 	"context"
@@ -12,10 +12,10 @@ import (
 	"strings"
 )
 
-// Access controls who may use the admin API. The probes /ready, /serving and /health are always
-// public, also without TLS, because load balancers need them.
+// Access authenticates and authorizes requests. It does not apply to [Public] routes, which load
+// balancers must reach without credentials or TLS.
 type Access struct {
-	// TLS is required for all routes but the probes; nil disables TLS.
+	// TLS is required for all but public routes; nil disables TLS.
 	TLS *tls.Config
 	// User authenticates a request; nil disables authentication and authorization.
 	// [ErrLogin] results in status 401, any other error in 503.
@@ -43,35 +43,29 @@ type Access struct {
 // ErrLogin rejects a request without valid credentials. It does not reveal whether the user exists.
 var ErrLogin = errors.New("authentication is required: send a valid user name and password, or a client certificate")
 
-// rejection is the response to a request that fails a check.
-type rejection struct {
-	status int
-	reason string
-}
-
 // protect enforces the permission, body limit and auditing that a route declares.
-func (a *Access) protect(rt route) http.Handler {
+func (a *Access) protect(rt *Route) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c, ok := r.Context().Value(connKey{}).(*conn); ok {
 			r.TLS = c.state()
 		}
-		user, rejected := a.authorize(r, rt.permission)
+		user, rejected := a.authorize(r, rt.Permission)
 		if rejected != nil {
 			if rejected.status == http.StatusUnauthorized {
 				w.Header().Set("WWW-Authenticate", `Basic realm="chronik", charset="UTF-8"`)
 			}
 			a.done(r, user, rejected.status, "")
-			answer(w, rejected.status, failure{rejected.reason})
+			writeError(w, rejected)
 			return
 		}
-		r = a.hide(r, user, rt.permission)
-		r.Body = http.MaxBytesReader(w, r.Body, rt.bodyBytesMax)
-		if rt.audit == auditRejections {
+		r = a.hide(r, user, rt.Permission)
+		r.Body = http.MaxBytesReader(w, r.Body, rt.BodyBytesMax)
+		if rt.Audit == AuditRejections {
 			rt.serve(w, r)
 			return
 		}
 		var body strings.Builder
-		if rt.audit == auditBody {
+		if rt.Audit == AuditBody {
 			r.Body = struct {
 				io.Reader
 				io.Closer
@@ -84,34 +78,34 @@ func (a *Access) protect(rt route) http.Handler {
 }
 
 // authorize returns the user of a request, and a rejection unless the user has the permission.
-func (a *Access) authorize(r *http.Request, needed permission) (string, *rejection) {
+func (a *Access) authorize(r *http.Request, needed Permission) (string, *Error) {
 	operation := "DESCRIBE"
 	switch needed {
-	case public:
+	case Public:
 		return "", nil
-	case describe:
-	case alter:
+	case Describe:
+	case Alter:
 		operation = "ALTER"
 	default:
-		return "", &rejection{http.StatusForbidden, "this route declares no permission and is disabled: report this as a bug"}
+		return "", &Error{status: http.StatusForbidden, Message: "this route declares no permission and is disabled: report this as a bug"}
 	}
 	if a.TLS != nil && r.TLS == nil {
-		return "", &rejection{http.StatusForbidden, "this admin API accepts only encrypted requests: use https, or --tls"}
+		return "", &Error{status: http.StatusForbidden, Message: "this admin API accepts only encrypted requests: use https, or --tls"}
 	}
 	if a.isOpen() {
 		return "", nil
 	}
-	if a.Anonymous != "" && r.Header.Get("Authorization") == "" && a.Allowed != nil && a.Allowed(a.Anonymous, r, needed == alter) {
+	if a.Anonymous != "" && r.Header.Get("Authorization") == "" && a.Allowed != nil && a.Allowed(a.Anonymous, r, needed == Alter) {
 		return a.Anonymous, nil
 	}
 	user, err := a.User(r)
 	switch {
 	case errors.Is(err, ErrLogin):
-		return user, &rejection{http.StatusUnauthorized, err.Error()}
+		return user, &Error{status: http.StatusUnauthorized, Message: err.Error()}
 	case err != nil:
-		return user, &rejection{http.StatusServiceUnavailable, err.Error()}
-	case a.Allowed == nil || !a.Allowed(user, r, needed == alter):
-		return user, &rejection{http.StatusForbidden, fmt.Sprintf(
+		return user, &Error{status: http.StatusServiceUnavailable, Message: err.Error()}
+	case a.Allowed == nil || !a.Allowed(user, r, needed == Alter):
+		return user, &Error{status: http.StatusForbidden, Message: fmt.Sprintf(
 			"user %s is not authorized: this needs %s on the cluster, which `chronik acl add` grants", user, operation)}
 	}
 	return user, nil

@@ -12,10 +12,8 @@ type StopQuery struct {
 // StopCheck reports whether every shard keeps its quorum if a node is stopped now. It reserves
 // nothing: checks for two nodes can both succeed.
 type StopCheck struct {
-	Node    int32 `json:"node"`
-	CanStop bool  `json:"can_stop"`
-	// Reasons say why the node cannot be stopped, or why that is unknown.
-	Reasons []string `json:"reasons"`
-	// Warnings are conditions and consequences of stopping it.
-	Warnings []string `json:"warnings"`
+	Node     int32    `json:"node"`     // broker id of the checked node
+	CanStop  bool     `json:"can_stop"` // every shard keeps its quorum without the node
+	Reasons  []string `json:"reasons"`  // why the node cannot be stopped, or why that is unknown
+	Warnings []string `json:"warnings"` // conditions and consequences of stopping the node
 }

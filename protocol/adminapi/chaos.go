@@ -1,6 +1,6 @@
 package adminapi
 
-// Cleared is the response to DELETE /api/v1/chaos/faults.
+// Cleared is the response to clearing faults.
 type Cleared struct {
-	Cleared int `json:"cleared"` // faults that were active
+	Cleared int `json:"cleared"` // number of faults that were active
 }

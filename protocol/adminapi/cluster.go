@@ -1,166 +1,98 @@
 package adminapi
 
-import (
-	"fmt"
-	"time"
-)
+import "time"
 
-// Cluster is the answer of GET /api/v1/cluster. Other programs read it: fields
-// keep their names and meaning, and new ones may be added. Lists are never null.
+// Cluster describes the nodes and shards of a cluster. Its lists are never null.
 type Cluster struct {
-	ClusterID  string `json:"cluster_id"`
-	Node       int32  `json:"node"`       // broker id of the node that answers
-	Controller int32  `json:"controller"` // broker id of the metadata's leader, -1 if it is not known
-	// MetadataVersion is the Raft index of the last change of the metadata that
-	// the answering node has applied.
-	MetadataVersion uint64 `json:"metadata_version"`
-	// Level is the finalized level of the cluster's formats (R5), UpgradeTo the
-	// highest one that all nodes support.
-	Level      uint32  `json:"level"`
-	UpgradeTo  uint32  `json:"upgrade_to"`
-	Topics     int     `json:"topics"`
-	Partitions int     `json:"partitions"`
-	Nodes      []Node  `json:"nodes"`  // by id
-	Shards     []Shard `json:"shards"` // by id
-	Moves      []Move  `json:"moves"`  // partitions on their way between shards
-	// Problems says in words what a person should know or do something about,
-	// the worst first; empty if all is well.
-	Problems []string `json:"problems"`
-	// Notes say what is missing in the answer, because a node did not give it.
-	Notes []string `json:"notes"`
+	ClusterID       string   `json:"cluster_id"`       // Kafka cluster id
+	Node            int32    `json:"node"`             // broker id of the responding node
+	Controller      int32    `json:"controller"`       // broker id of the metadata shard's leader; -1 if unknown
+	MetadataVersion uint64   `json:"metadata_version"` // Raft index of the last metadata change that the responding node applied
+	Level           uint32   `json:"level"`            // finalized feature level (R5)
+	UpgradeTo       uint32   `json:"upgrade_to"`       // highest feature level that all nodes support
+	Topics          int      `json:"topics"`           // number of topics
+	Partitions      int      `json:"partitions"`       // number of partitions
+	Nodes           []Node   `json:"nodes"`            // sorted by id
+	Shards          []Shard  `json:"shards"`           // sorted by id
+	Moves           []Move   `json:"moves"`            // partitions that are moving between shards
+	Problems        []string `json:"problems"`         // what needs an operator's attention, most severe first
+	Notes           []string `json:"notes"`            // what is missing because a node did not respond
 }
 
 // Node is a registered broker.
 type Node struct {
-	ID         int32  `json:"id"`
-	Name       string `json:"name"`  // in Raft's memberships
-	Label      string `json:"label"` // what people call it: its --name, or its address for Kafka clients
-	Rack       string `json:"rack"`
-	Fenced     bool   `json:"fenced"`   // away: gets no leaders, replicas or clients
-	Cordoned   bool   `json:"cordoned"` // drained: gets no leaders, replicas or partitions
-	KafkaAddr  string `json:"kafka_addr"`
-	RaftAddr   string `json:"raft_addr"`   // empty: not heard of
-	GossipAddr string `json:"gossip_addr"` // empty: not heard of
-	AdminAddr  string `json:"admin_addr"`  // empty: not heard of
-	// Gossip is alive, gone (does not answer), left (said goodbye), remembered
-	// (not met since the answering node started) or unknown.
+	ID         int32  `json:"id"`          // broker id
+	Name       string `json:"name"`        // name in Raft memberships
+	Label      string `json:"label"`       // display name: the node's --name, or its Kafka address
+	Rack       string `json:"rack"`        // rack; empty if none is set
+	Fenced     bool   `json:"fenced"`      // the node is down and gets no leaders, replicas or clients
+	Cordoned   bool   `json:"cordoned"`    // the node is drained and gets no leaders, replicas or partitions
+	KafkaAddr  string `json:"kafka_addr"`  // address for Kafka clients
+	RaftAddr   string `json:"raft_addr"`   // address for replication; empty if unknown
+	GossipAddr string `json:"gossip_addr"` // address for gossip; empty if unknown
+	AdminAddr  string `json:"admin_addr"`  // address of the admin API; empty if unknown
+	// Gossip is the gossip state: alive, gone (unresponsive), left (shut down gracefully),
+	// remembered (not seen since the responding node started) or unknown.
 	Gossip    string     `json:"gossip"`
-	BootEpoch uint64     `json:"boot_epoch"` // of its registration; grows with each start
-	Version   string     `json:"version"`    // of its program, empty if it does not say
-	LinkUp    bool       `json:"link_up"`    // the answering node reaches it; true for itself
-	LastSeen  *time.Time `json:"last_seen"`  // last news of it in gossip; null for never
-	MaxLevel  uint32     `json:"max_level"`  // highest level that its program supports
-	Leads     int        `json:"leads"`      // data and coordination shards that it leads
-	Preferred int        `json:"preferred"`  // those that it is the preferred leader of
-	Replicas  int        `json:"replicas"`   // of all shards
+	BootEpoch uint64     `json:"boot_epoch"` // epoch of the registration; increases with each start
+	Version   string     `json:"version"`    // version of the binary; empty if unknown
+	LinkUp    bool       `json:"link_up"`    // the responding node reaches this node; true for itself
+	LastSeen  *time.Time `json:"last_seen"`  // last gossip update; null if there was none
+	MaxLevel  uint32     `json:"max_level"`  // highest feature level that the binary supports
+	Leads     int        `json:"leads"`      // number of data and coordination shards that the node leads
+	Preferred int        `json:"preferred"`  // number of shards whose preferred leader the node is
+	Replicas  int        `json:"replicas"`   // number of shard replicas on the node
 }
 
-// Shard is a Raft group with the partitions that it carries.
+// Shard is a Raft group that holds partitions.
 type Shard struct {
-	ID   uint64 `json:"id"`
-	Kind string `json:"kind"` // meta, coordination or data
-	// Factor is how many voters it wants.
-	Factor int    `json:"factor"`
-	Level  uint32 `json:"level"`  // what its own machine may do; follows the cluster's
-	Leader int32  `json:"leader"` // broker id, -1 if none is known
-	Term   uint64 `json:"term"`   // Raft term of the leader, 0 if it is not known
-	// Preferred is the broker id of the preferred leader, -1 for the metadata
-	// shard, which has none.
-	Preferred  int32 `json:"preferred"`
-	Partitions int   `json:"partitions"`
-	// LastIndex is the last entry in the leader's log, CommitIndex the last one
-	// that a majority holds. Null if the leader did not tell.
-	LastIndex   *uint64   `json:"last_index"`
-	CommitIndex *uint64   `json:"commit_index"`
-	Replicas    []Replica `json:"replicas"` // preferred leader first
-	// Divided are broker ids of replicas that have different states while no
-	// majority says which is right.
-	Divided []int32 `json:"divided"`
+	ID          uint64    `json:"id"`           // shard id
+	Kind        string    `json:"kind"`         // one of meta, coordination and data
+	Factor      int       `json:"factor"`       // target number of voters
+	Level       uint32    `json:"level"`        // feature level of the shard's state machine; follows the cluster's
+	Leader      int32     `json:"leader"`       // broker id of the leader; -1 if unknown
+	Term        uint64    `json:"term"`         // Raft term of the leader; 0 if unknown
+	Preferred   int32     `json:"preferred"`    // broker id of the preferred leader; -1 for the metadata shard, which has none
+	Partitions  int       `json:"partitions"`   // number of partitions
+	LastIndex   *uint64   `json:"last_index"`   // last entry of the leader's log; null if the leader did not respond
+	CommitIndex *uint64   `json:"commit_index"` // last entry that a majority holds; null if the leader did not respond
+	Replicas    []Replica `json:"replicas"`     // preferred leader first
+	Divided     []int32   `json:"divided"`      // broker ids of replicas whose states differ while no state has a majority
 }
 
-// Replica is a member of a shard. What only the leader knows is null if it did
-// not tell.
+// Replica is a member of a shard. Values that only the leader knows are null if it did not respond.
 type Replica struct {
-	Node       int32   `json:"node"`
-	Replica    uint64  `json:"replica"`     // id within the shard, never used again
-	Role       string  `json:"role"`        // voter, non-voter or leaving
-	MatchIndex *uint64 `json:"match_index"` // entries up to here are known to be on its disk
-	LagEntries *uint64 `json:"lag_entries"` // what it lacks of the leader's log
-	InSync     *bool   `json:"in_sync"`     // answers and lacks no more than what is on its way
-	// Damaged is the number of partitions that it cannot serve, because their
-	// files there are damaged. It does not lead meanwhile if another one can.
-	Damaged int `json:"damaged"`
-	// Diverged tells that its state differs from what most others have: it serves
-	// nothing.
-	Diverged bool `json:"diverged"`
-	// Fill is the copy of the shard's state that is on its way to the replica, null
-	// if there is none.
-	Fill *Fill `json:"fill"`
+	Node       int32   `json:"node"`        // broker id
+	Replica    uint64  `json:"replica"`     // id within the shard; never reused
+	Role       string  `json:"role"`        // one of voter, non-voter and leaving
+	MatchIndex *uint64 `json:"match_index"` // last entry known to be on the replica's disk
+	LagEntries *uint64 `json:"lag_entries"` // number of the leader's entries that the replica lacks
+	InSync     *bool   `json:"in_sync"`     // the replica responds and lacks only entries in flight
+	// Damaged is the number of partitions that the replica cannot serve because their files are
+	// corrupt. Such a replica does not lead if another one can.
+	Damaged  int   `json:"damaged"`
+	Diverged bool  `json:"diverged"` // the replica's state differs from the majority's, so it serves nothing
+	Fill     *Fill `json:"fill"`     // snapshot transfer to the replica; null if there is none
 }
 
-// Fill is how far a copy of a shard's state is.
+// Fill is the progress of a snapshot transfer.
 type Fill struct {
-	BytesDone  int64    `json:"bytes_done"`
-	BytesTotal int64    `json:"bytes_total"` // about
-	ETASeconds *float64 `json:"eta_seconds"` // null if not known yet
+	BytesDone  int64    `json:"bytes_done"`  // bytes transferred
+	BytesTotal int64    `json:"bytes_total"` // estimated size
+	ETASeconds *float64 `json:"eta_seconds"` // estimated remaining time; null if not known yet
 }
 
-// Move is a partition on its way to another shard. What only the node that leads
-// the new shard knows is null if it did not tell.
+// Move is a partition that is moving to another shard. Its progress is null if the leader of the
+// target shard did not respond.
 type Move struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	From      uint64 `json:"from"`  // shard
-	To        uint64 `json:"to"`    // shard
-	Phase     string `json:"phase"` // pulling or sealed
-	// BytesDone are in the new shard, of about BytesTotal.
-	BytesDone      *int64   `json:"bytes_done"`
-	BytesTotal     *int64   `json:"bytes_total"`
-	BytesPerSecond *float64 `json:"bytes_per_second"`
-	ETASeconds     *float64 `json:"eta_seconds"` // at that rate; null if it stands still
-	Problem        string   `json:"problem"`     // why the last step failed, empty if it did not
+	Topic          string   `json:"topic"`            // topic name
+	Partition      int32    `json:"partition"`        // partition index
+	From           uint64   `json:"from"`             // source shard
+	To             uint64   `json:"to"`               // target shard
+	Phase          string   `json:"phase"`            // either pulling or sealed
+	BytesDone      *int64   `json:"bytes_done"`       // bytes in the target shard
+	BytesTotal     *int64   `json:"bytes_total"`      // estimated size
+	BytesPerSecond *float64 `json:"bytes_per_second"` // transfer rate
+	ETASeconds     *float64 `json:"eta_seconds"`      // remaining time at that rate; null if the move is stalled
+	Problem        string   `json:"problem"`          // why the last step failed; empty if it succeeded
 }
-
-// Change is a request to POST /api/v1/cluster/ACTION. Fields that an action has
-// no use for are ignored.
-type Change struct {
-	Action string `json:"-"`
-	Shard  uint64 `json:"shard"`
-	// Node is a broker id in digits, or a node name.
-	Node   string `json:"node"`
-	Force  bool   `json:"force"`
-	DryRun bool   `json:"dry_run"`
-}
-
-// The actions.
-const (
-	ActionTransfer  = "transfer-leader" // Shard to Node, which becomes its preferred leader
-	ActionDrain     = "drain"           // Node of its leaders and of the replicas that others can take; it gets nothing new
-	ActionUndrain   = "undrain"         // Node, which may get leaders and replicas again
-	ActionRemove    = "remove"          // Node from the cluster; a running one only with Force
-	ActionRebalance = "rebalance"       // leaders, and bytes by moving partitions
-	ActionUpgrade   = "upgrade"         // finalizes the highest level that all nodes support
-)
-
-// Progress answers a Change. Changes take their time and a request only takes
-// the next steps: it is to be repeated until Done, by anybody, at any node.
-type Progress struct {
-	Done bool `json:"done"`
-	// Steps are what this request did, with DryRun what it would have done.
-	Steps []string `json:"steps"`
-	// Waiting says what has to happen before the next steps.
-	Waiting []string `json:"waiting"`
-}
-
-// Refusal is an error that repeating does not cure: the change would do harm, or
-// makes no sense. It is answered with status 409, other errors with 503.
-type Refusal struct{ Reason string }
-
-// Refuse returns a [Refusal].
-func Refuse(format string, a ...any) error { return &Refusal{Reason: fmt.Sprintf(format, a...)} }
-
-// Error returns the sentence.
-func (r *Refusal) Error() string { return r.Reason }
-
-// HTTPStatus returns 409.
-func (*Refusal) HTTPStatus() int { return statusConflict }

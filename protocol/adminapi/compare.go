@@ -1,55 +1,48 @@
 package adminapi
 
-// Topic is an element of the answer of GET /api/v1/topics, which is sorted by
-// name.
+// Topic is an entry of the topic list.
 type Topic struct {
-	Name       string `json:"name"`
-	Partitions int    `json:"partitions"`
+	Name       string `json:"name"`       // topic name
+	Partitions int    `json:"partitions"` // number of partitions
 }
 
-// CompareQuery is the query of GET /api/v1/compare: topic, partition, and from
-// and to, which begin at 0 and end where all replicas have applied if they are
-// left out.
+// CompareQuery is the query of GET /api/v1/compare. From defaults to 0, and To to the offset that
+// all replicas have applied.
 type CompareQuery struct {
 	Topic     string
 	Partition int32
 	From, To  int64
 }
 
-// Comparison is the answer of GET /api/v1/compare. One request covers what can be
-// read in some seconds: until Done it is to be repeated with to=End and from=To.
+// Comparison is the result of comparing a range of a partition's replicas.
 //
-// What is compared are all bytes of the record batches, offsets and leader epochs
-// too, that lie at or above every replica's log start, in [From, To). Where
-// topics are compacted, each replica does that in its own time: what any of them
-// has compacted is left out, also if that was before a replica was filled.
+// It covers all bytes of the record batches at or above every replica's log start offset,
+// including offsets and leader epochs. Replicas compact independently, so it skips the offsets
+// that any replica has compacted, even if that happened before the replica got a snapshot.
 type Comparison struct {
-	Topic       string            `json:"topic"`
-	Partition   int32             `json:"partition"`
-	From        int64             `json:"from"`
-	To          int64             `json:"to"`
-	End         int64             `json:"end"`       // the smallest end, of those who answered
-	Compacted   bool              `json:"compacted"` // some offsets were left out for that
-	Done        bool              `json:"done"`
-	Replicas    []ComparedReplica `json:"replicas"`
-	Differences []Difference      `json:"differences"` // empty if all is equal
+	Topic       string            `json:"topic"`       // topic name
+	Partition   int32             `json:"partition"`   // partition index
+	From        int64             `json:"from"`        // first compared offset
+	To          int64             `json:"to"`          // end of the compared range, exclusive
+	End         int64             `json:"end"`         // smallest end offset of the replicas that responded
+	Compacted   bool              `json:"compacted"`   // some offsets were skipped because of compaction
+	Done        bool              `json:"done"`        // the requested range is complete
+	Replicas    []ComparedReplica `json:"replicas"`    // the partition's replicas
+	Differences []Difference      `json:"differences"` // empty if the replicas are equal
 }
 
-// ComparedReplica is a replica of the partition. One that did not answer takes no
-// part, and Error says why; else it is empty.
+// ComparedReplica is a replica in a comparison. A replica that did not respond is not compared.
 type ComparedReplica struct {
-	Node     int32  `json:"node"`
-	LogStart *int64 `json:"log_start"`
-	End      *int64 `json:"end"` // that it has applied
-	Error    string `json:"error"`
+	Node     int32  `json:"node"`      // broker id
+	LogStart *int64 `json:"log_start"` // log start offset
+	End      *int64 `json:"end"`       // end offset that the replica has applied
+	Error    string `json:"error"`     // why the replica was not compared; empty if it was
 }
 
-// Difference is a run of offsets in which not all replicas have the same.
+// Difference is a range of offsets in which replicas differ.
 type Difference struct {
-	From int64 `json:"from"`
-	To   int64 `json:"to"`
-	// Nodes are those that differ from most of the others, or all if there is no
-	// such majority, and those that cannot read what they have.
-	Nodes    []int32  `json:"nodes"`
-	Problems []string `json:"problems"` // of those that cannot, in words
+	From     int64    `json:"from"`     // first offset
+	To       int64    `json:"to"`       // end offset, exclusive
+	Nodes    []int32  `json:"nodes"`    // broker ids of the replicas that cannot read the range or differ from the majority; all if there is none
+	Problems []string `json:"problems"` // read errors of those replicas
 }

@@ -2,83 +2,78 @@ package adminapi
 
 import "time"
 
-// Diagnosis is the answer of GET /api/v1/doctor: what the node knows to be wrong
-// with itself and with the shards that it leads. The whole cluster's is that of all
-// nodes together.
+// Diagnosis holds a node's findings about itself and the shards that it leads. The diagnoses of
+// all nodes together cover the cluster.
 type Diagnosis struct {
-	Node     int32     `json:"node"` // broker id
-	Name     string    `json:"name"`
+	Node     int32     `json:"node"`     // broker id
+	Name     string    `json:"name"`     // node name
 	Peers    []Peer    `json:"peers"`    // the other nodes of the cluster
-	Findings []Finding `json:"findings"` // empty if all is well
+	Findings []Finding `json:"findings"` // empty if the node is healthy
 }
 
-// Peer is another node, and where it can be asked.
+// Peer is another node of the cluster.
 type Peer struct {
-	ID        int32  `json:"id"`
-	Name      string `json:"name"`
-	AdminAddr string `json:"admin_addr"` // empty: not heard of
+	ID        int32  `json:"id"`         // broker id
+	Name      string `json:"name"`       // node name
+	AdminAddr string `json:"admin_addr"` // address of the admin API; empty if unknown
 }
 
-// The kinds of findings, causes before what they lead to.
+// The kinds of findings, causes before their effects.
 const (
-	KindSilentNode      = "silent-node"         // it does not tell how it is
+	KindSilentNode      = "silent-node"         // a node does not report its health
 	KindMisconfigured   = "misconfigured"       // settings conflict with other nodes or with the machine
-	KindCutLink         = "cut-link"            // two nodes do not reach each other
-	KindFullDisk        = "full-disk"           // records are refused for want of space
-	KindSlowDisk        = "slow-disk"           // fsyncs take long
+	KindCutLink         = "cut-link"            // two nodes cannot reach each other
+	KindFullDisk        = "full-disk"           // writes are rejected because the disk is full
+	KindSlowDisk        = "slow-disk"           // fsyncs are slow
 	KindStuckActor      = "stuck-actor"         // an actor does not handle its messages
-	KindDamaged         = "damaged"             // files or state of a replica
+	KindDamaged         = "damaged"             // a replica's files or state are corrupt
 	KindLeaderless      = "leaderless"          // a shard has no leader
-	KindLostAppend      = "lost-append"         // what was proposed has no outcome
-	KindLostRequest     = "lost-request"        // a client waits for an answer
-	KindCreditLeak      = "credit-leak"         // credits are held by no request
-	KindWrongClock      = "wrong-clock"         // the machine's clock was set, or never
-	KindUnderReplicated = "under-replicated"    // fewer replicas in sync than there should be
-	KindRackQuorum      = "rack-quorum"         // shards would lose their quorum with one rack
-	KindHotMailbox      = "hot-mailbox"         // an actor gets more than it can handle
-	KindHangingTxn      = "hanging-transaction" // a transaction does not end
+	KindLostAppend      = "lost-append"         // a proposed append has no result
+	KindLostRequest     = "lost-request"        // a client request has no response
+	KindCreditLeak      = "credit-leak"         // credits are held although no request uses them
+	KindWrongClock      = "wrong-clock"         // the wall clock jumped or was never set
+	KindUnderReplicated = "under-replicated"    // too few replicas are in sync
+	KindRackQuorum      = "rack-quorum"         // shards would lose their quorum if one rack failed
+	KindHotMailbox      = "hot-mailbox"         // an actor receives more messages than it can handle
+	KindHangingTxn      = "hanging-transaction" // a transaction does not complete
 	KindStuckCompaction = "stuck-compaction"    // a partition's compaction is due and makes no progress
-	KindStalledGroup    = "stalled-group"       // a consumer group does not get on
+	KindStalledGroup    = "stalled-group"       // a consumer group makes no progress
 	KindCertificate     = "certificate"         // a certificate or CRL expires, or cannot be used
 	KindInsecure        = "insecure"            // a secured cluster has a gap in its protection
 )
 
-// Finding is something that is wrong.
+// Finding is a detected health problem.
 type Finding struct {
-	Kind string `json:"kind"`
-	// Subject is what it is found in: an actor, a shard, a group, a client, a node.
-	Subject string    `json:"subject"`
-	Nodes   []int32   `json:"nodes"`          // broker ids of those who found it
-	Since   time.Time `json:"since,omitzero"` // left out if nobody knows
-	Problem string    `json:"problem"`        // a sentence
-	Advice  string    `json:"advice"`         // what to do about it
-	Shard   uint64    `json:"shard"`          // 0 if it is none's
-	// Shards are those of a finding that several have in common.
-	Shards []uint64 `json:"shards,omitempty"`
-	// Missing are the nodes without which it would not be.
-	Missing []int32 `json:"missing,omitempty"`
-	// Topics and Groups are hurt by it; of either at most 100 are named.
-	Topics []TopicPartitions `json:"topics"`
-	Groups []string          `json:"groups"`
-	Actor  *ActorState       `json:"actor"` // of a stuck actor, else null
+	Kind    string            `json:"kind"`              // category, such as leaderless or slow-disk
+	Subject string            `json:"subject"`           // the affected actor, shard, group, client or node
+	Nodes   []int32           `json:"nodes"`             // broker ids of the nodes that report it
+	Since   time.Time         `json:"since,omitzero"`    // start of the problem; omitted if unknown
+	Problem string            `json:"problem"`           // description for operators
+	Advice  string            `json:"advice"`            // recommended action
+	Shard   uint64            `json:"shard"`             // the affected shard; 0 for none
+	Shards  []uint64          `json:"shards,omitempty"`  // the affected shards, if there are several
+	Missing []int32           `json:"missing,omitempty"` // broker ids of the unreachable nodes that cause it
+	Topics  []TopicPartitions `json:"topics"`            // affected topics, at most 100
+	Groups  []string          `json:"groups"`            // affected groups, at most 100
+	Actor   *ActorState       `json:"actor"`             // state of a stuck actor; otherwise null
 }
 
-// TopicPartitions are partitions of one topic, in order.
+// TopicPartitions lists partitions of one topic.
 type TopicPartitions struct {
-	Topic      string  `json:"topic"`
-	Partitions []int32 `json:"partitions"`
+	Topic      string  `json:"topic"`      // topic name
+	Partitions []int32 `json:"partitions"` // sorted partition indexes
 }
 
-// ActorState is what an actor does, and what waits for it.
+// ActorState is the mailbox and stack of an actor.
 type ActorState struct {
-	Depth    int              `json:"depth"` // messages that wait
-	Messages []MailboxMessage `json:"messages"`
-	Stack    string           `json:"stack"` // empty while no worker runs it
+	Depth    int              `json:"depth"`    // number of queued messages
+	Messages []MailboxMessage `json:"messages"` // queued messages by type
+	Stack    string           `json:"stack"`    // stack trace; empty while no worker runs the actor
 }
 
-// MailboxMessage are the waiting messages of one type.
+// MailboxMessage summarizes the queued messages of one type.
 type MailboxMessage struct {
-	Type          string  `json:"type"`
-	Count         int     `json:"count"`
-	WaitedSeconds float64 `json:"waited_seconds"` // the first one, at most
+	Type          string  `json:"type"`           // Go type of the messages
+	Count         int     `json:"count"`          // number of messages
+	WaitedSeconds float64 `json:"waited_seconds"` // upper bound on how long the first one has waited
 }

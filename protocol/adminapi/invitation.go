@@ -2,18 +2,16 @@ package adminapi
 
 import "time"
 
-// Invite is the request for an [Invitation].
+// Invite requests an invitation.
 type Invite struct {
-	// Seconds is its lifetime.
-	Seconds int64 `json:"seconds"`
+	Seconds int64 `json:"seconds"` // lifetime, from 1 to 604800 (a week); required
 }
 
 // Invitation lets one new node join a secured cluster.
 type Invitation struct {
-	Token string `json:"token"`
-	// Addr is where the new node redeems the token.
-	Addr    string    `json:"addr"`
-	Expires time.Time `json:"expires"`
+	Token   string    `json:"token"`   // secret for the --secure-token of the new node
+	Addr    string    `json:"addr"`    // address where the new node redeems the token
+	Expires time.Time `json:"expires"` // end of the lifetime
 }
 
 // InvitationMax is the longest lifetime of an invitation.

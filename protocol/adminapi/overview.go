@@ -1,50 +1,47 @@
 package adminapi
 
-// Load is what clients do on a node, with the partitions that it leads and the groups
-// that it coordinates. That of a cluster is the sum over its nodes.
+// Load is the client activity on the partitions that a node leads and the groups that it
+// coordinates. A cluster's load is the sum over its nodes.
 type Load struct {
-	Topics []TopicLoad `json:"topics"`
-	Groups []GroupLag  `json:"groups"`
-	Txns   TxnLoad     `json:"transactions"`
+	Topics []TopicLoad `json:"topics"`       // traffic by topic
+	Groups []GroupLag  `json:"groups"`       // consumer lag by group and topic
+	Txns   TxnLoad     `json:"transactions"` // open transactions
 }
 
-// TxnLoad is what is under way of the transactions that a node coordinates.
+// TxnLoad summarizes open transactions.
 type TxnLoad struct {
-	Open          int     `json:"open"`
-	OldestSeconds float64 `json:"oldest_seconds"`
+	Open          int     `json:"open"`           // number of open transactions
+	OldestSeconds float64 `json:"oldest_seconds"` // age of the oldest one
 }
 
-// TopicLoad is what went through a topic since the node's start. What producers write is
-// counted once it is acknowledged, what consumers read when it is sent.
+// TopicLoad is the traffic of a topic since the node started. Produced records count when they
+// are acknowledged, fetched records when they are sent.
 type TopicLoad struct {
-	Topic      string  `json:"topic"`
-	Partitions int     `json:"partitions"` // led by the node
-	Bytes      int64   `json:"bytes"`      // that a replica takes
-	RecordsIn  int64   `json:"records_in"`
-	BytesIn    int64   `json:"bytes_in"`
-	RecordsOut int64   `json:"records_out"`
-	BytesOut   int64   `json:"bytes_out"`
-	InRate     float64 `json:"records_in_per_second"` // of late
-	OutRate    float64 `json:"records_out_per_second"`
+	Topic      string  `json:"topic"`                  // topic name
+	Partitions int     `json:"partitions"`             // number of partitions that the reporting nodes lead
+	Bytes      int64   `json:"bytes"`                  // size of one replica
+	RecordsIn  int64   `json:"records_in"`             // records produced
+	BytesIn    int64   `json:"bytes_in"`               // bytes produced
+	RecordsOut int64   `json:"records_out"`            // records fetched
+	BytesOut   int64   `json:"bytes_out"`              // bytes fetched
+	InRate     float64 `json:"records_in_per_second"`  // produce rate in the last window of about 5 s
+	OutRate    float64 `json:"records_out_per_second"` // fetch rate in the last window of about 5 s
 }
 
-// GroupLag is how far a consumer group is behind in a topic.
+// GroupLag is the lag of a consumer group in a topic.
 type GroupLag struct {
-	Group   string `json:"group"`
-	State   string `json:"state"`
-	Members int    `json:"members"`
-	Topic   string `json:"topic"`
-	// Lag is the number of records that it has yet to read, of all partitions, LagSeconds
-	// how old the oldest of them is; null if that is not known.
-	Lag        int64    `json:"lag"`
-	LagSeconds *float64 `json:"lag_seconds"`
+	Group      string   `json:"group"`       // group id
+	State      string   `json:"state"`       // group state
+	Members    int      `json:"members"`     // number of members
+	Topic      string   `json:"topic"`       // topic name
+	Lag        int64    `json:"lag"`         // unread records in all partitions
+	LagSeconds *float64 `json:"lag_seconds"` // age of the oldest unread record; null if unknown
 }
 
-// Overview is the answer of GET /api/v1/overview: the cluster at a glance.
+// Overview is the status, findings and load of the whole cluster.
 type Overview struct {
-	Cluster  *Cluster  `json:"cluster"`
-	Findings []Finding `json:"findings"` // of all nodes, causes first
+	Cluster  *Cluster  `json:"cluster"`  // nodes and shards
+	Findings []Finding `json:"findings"` // findings of all nodes, causes first
 	Load
-	// Notes say which nodes did not tell what they know.
-	Notes []string `json:"notes"`
+	Notes []string `json:"notes"` // which nodes did not respond
 }

@@ -1,16 +1,15 @@
 package admin
 
 import (
-	"fmt"
 	"time"
 
 	"chronik/protocol/text"
 )
 
-// markup is a page in the making.
+// markup builds the HTML of the status page.
 type markup struct{ text.Markup }
 
-// some writes the first items of a list, and that there are more.
+// some writes the first five items of a list, and notes if there are more.
 func (m *markup) some(before, format string, items []string) {
 	const most = 5
 	for i, item := range items[:min(len(items), most)] {
@@ -42,23 +41,23 @@ func counted(n int, what string) string {
 	if n == 1 {
 		return "1 " + what
 	}
-	return grouped(int64(n)) + " " + what + "s"
+	return thousands(int64(n)) + " " + what + "s"
 }
 
 func rateText(perSecond float64) string {
 	if perSecond < 0.5 {
 		return ""
 	}
-	return grouped(int64(perSecond + 0.5))
+	return thousands(int64(perSecond + 0.5))
 }
 
 // markup returns the page.
 func (d *pageData) markup() string {
 	title := "not ready"
 	if d.Problem == "" {
-		title = "all well"
+		title = "healthy"
 		if n := len(d.Findings); n > 0 {
-			title = fmt.Sprint(n, " wrong")
+			title = counted(n, "finding")
 		}
 	}
 	m := new(markup)
@@ -68,10 +67,10 @@ func (d *pageData) markup() string {
 	m.WriteString(pageStyle)
 	m.Add("</style>\n<h1>Chronik</h1>\n")
 	if d.Problem != "" {
-		m.Add("<section class=\"wrong\"><h2>This node does not serve yet</h2><p>%s</p></section>\n", d.Problem)
+		m.Add("<section class=\"wrong\"><h2>Cluster status is unavailable</h2><p>%s</p></section>\n", d.Problem)
 	} else {
 		c := d.Cluster
-		m.Add("<p>cluster %s · %s · %s · %s · answered by node %d</p>\n", c.ClusterID,
+		m.Add("<p>cluster %s · %s · %s · %s · reported by node %d</p>\n", c.ClusterID,
 			counted(len(c.Nodes), "node"), counted(c.Topics, "topic"), counted(c.Partitions, "partition"), c.Node)
 		d.addFindings(m)
 		d.addNodes(m)
@@ -81,14 +80,14 @@ func (d *pageData) markup() string {
 	}
 	m.Add(`
 <p class="small"><a href="metrics">metrics</a> · <a href="api/v1/overview">this page as JSON</a> · <a href="debug/pprof/">profiles</a> ·` +
-		` in a terminal: <code>chronik cluster status</code>, <code>chronik doctor check</code></p>
+		` command line: <code>chronik cluster status</code>, <code>chronik doctor check</code></p>
 `)
 	return m.String()
 }
 
 func (d *pageData) addFindings(m *markup) {
 	for _, f := range d.Findings {
-		m.Add("<section class=\"wrong\">\n<h2>%s</h2>\n<p><b>Do:</b> %s</p>\n<p class=\"small\">%s", f.Problem, f.Advice, f.Kind)
+		m.Add("<section class=\"wrong\">\n<h2>%s</h2>\n<p><b>Next step:</b> %s</p>\n<p class=\"small\">%s", f.Problem, f.Advice, f.Kind)
 		if !f.Since.IsZero() {
 			m.Add(" · since %s", f.Since.Local().Format(time.DateTime))
 		}
@@ -99,12 +98,12 @@ func (d *pageData) addFindings(m *markup) {
 		for i, t := range f.Topics {
 			topics[i] = t.Topic
 		}
-		m.some(" · hurts ", "%s", topics)
+		m.some(" · affects topics ", "%s", topics)
 		m.some(" · groups ", "<bdi>%s</bdi>", f.Groups)
 		m.Add("</p>\n</section>\n")
 	}
 	if len(d.Findings) == 0 {
-		m.Add("<section class=\"well\"><h2>Nothing is wrong</h2></section>\n")
+		m.Add("<section class=\"well\"><h2>No problems found</h2></section>\n")
 	}
 	for _, n := range d.Notes {
 		m.Add("<p class=\"small\">%s</p>\n", n)
@@ -113,15 +112,15 @@ func (d *pageData) addFindings(m *markup) {
 
 func (d *pageData) addNodes(m *markup) {
 	m.Add("\n<h2>Nodes</h2>\n")
-	m.table("Node", "Name", "State", "Kafka address", "#Leads", "#Replicas", "Version")
+	m.table("Node", "Name", "State", "Kafka address", "#Leaders", "#Replicas", "Version")
 	for i := range d.Cluster.Nodes {
 		n := &d.Cluster.Nodes[i]
 		m.Add("<tr><td>%d<td><bdi>%s</bdi><td>", n.ID, n.Label)
 		switch {
 		case n.Fenced:
-			m.Add("<b>away</b>")
+			m.Add("<b>down</b>")
 		case !n.LinkUp:
-			m.Add("<b>not reached</b>")
+			m.Add("<b>unreachable</b>")
 		case n.Cordoned:
 			m.Add("drained")
 		default:
@@ -135,28 +134,28 @@ func (d *pageData) addNodes(m *markup) {
 func (d *pageData) addGroups(m *markup) {
 	m.Add("\n<h2>Consumer groups</h2>\n")
 	if len(d.Groups) == 0 {
-		m.Add("<p>No offsets of groups are known.</p>\n")
+		m.Add("<p>No committed offsets found.</p>\n")
 		return
 	}
-	m.table("Group", "State", "#Members", "Topic", "#Lag", "#Behind")
+	m.table("Group", "State", "#Members", "Topic", "#Lag", "#Time lag")
 	for _, g := range d.Groups {
 		m.Add("<tr><td><bdi>%s</bdi><td>%s<td class=\"n\">%d<td>%s<td class=\"n\">%s<td class=\"n\">%s\n",
-			g.Group, g.State, g.Members, g.Topic, grouped(g.Lag), behindText(g))
+			g.Group, g.State, g.Members, g.Topic, thousands(g.Lag), timeLagText(g))
 	}
 	m.Add("</table></div>\n")
 	if d.MoreGroups > 0 {
-		m.Add("<p class=\"small\">%d more that are less behind: <code>chronik group list</code></p>\n", d.MoreGroups)
+		m.Add("<p class=\"small\">%d more with less lag: <code>chronik group list</code></p>\n", d.MoreGroups)
 	}
 }
 
 func (d *pageData) addTxns(m *markup) {
 	m.Add("\n<h2>Transactions</h2>\n")
 	if d.Txns.Open == 0 {
-		m.Add("<p>None is open.</p>\n")
+		m.Add("<p>No open transactions.</p>\n")
 		return
 	}
 	oldest := time.Duration(d.Txns.OldestSeconds * float64(time.Second)).Round(time.Second)
-	m.Add("<p>%s open, the oldest for %s: <code>chronik txn list --open</code></p>\n", grouped(int64(d.Txns.Open)), oldest.String())
+	m.Add("<p>%s open, the oldest for %s: <code>chronik txn list --open</code></p>\n", thousands(int64(d.Txns.Open)), oldest.String())
 }
 
 func (d *pageData) addTopics(m *markup) {
@@ -164,21 +163,21 @@ func (d *pageData) addTopics(m *markup) {
 	switch {
 	case len(d.Topics) > 0:
 	case d.Cluster.Topics > 0:
-		m.Add("<p>Nobody who answers leads one.</p>\n")
+		m.Add("<p>No reachable node leads a partition.</p>\n")
 		return
 	default:
-		m.Add("<p>There is none yet: <code>echo hello | chronik produce greetings</code></p>\n")
+		m.Add("<p>No topics yet. Create one: <code>echo hello | chronik produce greetings</code></p>\n")
 		return
 	}
-	m.table("Topic", "#Partitions", "#Size", "#Written", "#Read", "#Written/s", "#Read/s")
+	m.table("Topic", "#Partitions", "#Size", "#Produced", "#Fetched", "#Produced/s", "#Fetched/s")
 	for i := range d.Topics {
 		t := &d.Topics[i]
 		m.Add("<tr><td>%s<td class=\"n\">%d<td class=\"n\">%s<td class=\"n\">%s<td class=\"n\">%s<td class=\"n\">%s<td class=\"n\">%s\n", t.Topic, t.Partitions,
-			sizeText(t.Bytes), grouped(t.RecordsIn), grouped(t.RecordsOut), rateText(t.InRate), rateText(t.OutRate))
+			sizeText(t.Bytes), thousands(t.RecordsIn), thousands(t.RecordsOut), rateText(t.InRate), rateText(t.OutRate))
 	}
-	m.Add("</table></div>\n<p class=\"small\">Written and read are records since the nodes were started.")
+	m.Add("</table></div>\n<p class=\"small\">Produced and Fetched count records since the nodes started.")
 	if d.MoreTopics > 0 {
-		m.Add(" %d more, with less traffic: <code>chronik topic list</code>", d.MoreTopics)
+		m.Add(" %d more topics with less traffic: <code>chronik topic list</code>", d.MoreTopics)
 	}
 	m.Add("</p>\n")
 }

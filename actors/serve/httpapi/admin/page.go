@@ -16,14 +16,13 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// pageRows bounds each table of the page: people look at its first rows.
+// pageRows is the maximum number of rows in the tables of topics and groups.
 const pageRows = 100
 
 //go:embed page.css
 var pageStyle string
 
-// pagePolicy has browsers load nothing and run nothing, whatever text of others is in the
-// page.
+// pagePolicy forbids browsers to load or run anything, whatever client-chosen names the page holds.
 var pagePolicy = func() string {
 	sum := sha256.Sum256([]byte(pageStyle))
 	return "default-src 'none'; style-src 'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'; form-action 'none'; base-uri 'none'; frame-ancestors 'none'"
@@ -32,11 +31,11 @@ var pagePolicy = func() string {
 // pageData is what the page shows.
 type pageData struct {
 	*adminapi.Overview
-	Problem                string // why there is nothing else
+	Problem                string // why the overview is unavailable
 	MoreTopics, MoreGroups int
 }
 
-// page serves the overview for people.
+// page serves the overview as HTML.
 func (a api) page(w http.ResponseWriter, r *http.Request) {
 	status, data := http.StatusOK, pageData{}
 	o, err := a.overview(r)
@@ -61,11 +60,11 @@ func (a api) page(w http.ResponseWriter, r *http.Request) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
-	io.WriteString(w, data.markup()) //nolint:errcheck // the client went away
+	io.WriteString(w, data.markup()) //nolint:errcheck // the client has disconnected
 }
 
-// grouped returns a number that people can read: 1,234,567.
-func grouped(n int64) string {
+// thousands formats a number with separators: 1,234,567.
+func thousands(n int64) string {
 	digits := strconv.FormatInt(n, 10)
 	var out strings.Builder
 	for i, d := range digits {
@@ -89,7 +88,7 @@ func sizeText(n int64) string {
 	return fmt.Sprintf("%.1f %ciB", size, " KMGT"[unit])
 }
 
-func behindText(g adminapi.GroupLag) string {
+func timeLagText(g adminapi.GroupLag) string {
 	switch {
 	case g.Lag == 0:
 		return ""

@@ -51,7 +51,7 @@ func TestPageShowsTheClusterAndNothingRuns(t *testing.T) {
 	}})
 	resp, page := get(t, url+"/", "")
 	require.Equal(t, http.StatusOK, resp.StatusCode)
-	for _, want := range []string{"node 4 is away", "start it", "<b>away</b>", "1,234,567", "3.0 MiB", "1,500", "1m30s", "1,000", "3 open, the oldest for 1m15s", "&lt;img src=x"} {
+	for _, want := range []string{"node 4 is away", "start it", "<b>down</b>", "1,234,567", "3.0 MiB", "1,500", "1m30s", "1,000", "3 open, the oldest for 1m15s", "&lt;img src=x"} {
 		require.Contains(t, page, want)
 	}
 	require.Less(t, strings.Index(page, "busy"), strings.Index(page, "quiet"))

@@ -35,13 +35,13 @@ type injection interface {
 
 // Fault is a fault that is, or was, in force.
 type Fault struct {
-	ID uint64 `json:"id"`
+	ID uint64 `json:"id"` // unique on the node
 	Request
 	// Hits names what it was in force on when it was looked at.
 	Hits []string `json:"hits"`
 	// Injected is how often it has struck.
 	Injected uint64    `json:"injected"`
-	Began    time.Time `json:"began"`
+	Began    time.Time `json:"began"` // start of the fault
 	// Until is when it ends by itself, or has ended.
 	Until time.Time `json:"until"`
 	// Ended is why it ended: over or cleared; empty while it is active.

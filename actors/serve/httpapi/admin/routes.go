@@ -93,11 +93,11 @@ func (a api) securityRoutes() []httpapi.Route {
 		Method: post, Path: "/api/v1/invitations", Permission: httpapi.Alter, Handler: httpapi.JSONBody(a.invite),
 		BodyBytesMax: requestBytesMax, Audit: httpapi.AuditBody, NoStore: true,
 		Summary: "Create a token with which one node can join a secured cluster",
-		Errors:  map[int]string{409: "The node cannot issue invitations, for example because it runs without `--secure`."},
+		Errors:  map[int]string{409: "The node runs without `--secure` or `--secure-bundle`, or a rotation is in progress."},
 	}, {
 		Method: get, Path: "/api/v1/rotation", Permission: httpapi.Describe, Handler: httpapi.JSON(a.rotation),
 		Summary: "Get the progress of a rotation of the cluster's CA and keys",
-		Errors:  map[int]string{409: "The node runs without `--secure`."},
+		Errors:  map[int]string{409: "The node runs without `--secure` or `--secure-bundle`."},
 	}, {
 		Method: get, Path: "/api/v1/policy", Permission: httpapi.Describe, Handler: httpapi.JSON(a.policy),
 		Summary: "Get the access policy",

@@ -3,7 +3,6 @@ package status
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -22,27 +21,18 @@ const (
 	loadTimeout = 200 * time.Millisecond
 	// coordinatorTimeout is how long coordinators may take to say how far groups are.
 	coordinatorTimeout = 2 * time.Second
-	// rateSpan is the least time between two looks that tell a rate.
-	rateSpan = time.Second
 	// agesMax bounds the partitions whose oldest unread record is looked up in one go.
 	agesMax = 10_000
 )
 
-// load knows what clients do here, see [adminapi.Load]. It looks only when somebody asks, so
-// that it costs a node nothing that nobody watches.
+// load collects the [adminapi.Load] of this node. Apart from the traffic rates, it is computed
+// only on request.
 type load struct {
 	mu      sync.Mutex
 	looking chan struct{} // closed when the look under way is over; nil for none
 	last    adminapi.Load
-	topics  map[metafsm.TopicID]*topicLoad // owned by the look under way
-	times   map[place]int64                // likewise: timestamps of records that groups read next
-}
-
-type topicLoad struct {
-	adminapi.TopicLoad
-	since    time.Time // of the last rate
-	in, out  int64     // records at that time
-	lastSeen time.Time
+	times   map[place]int64 // timestamps of the records that groups read next; owned by the running collection
+	traffic traffic
 }
 
 // place is an offset in a partition.
@@ -79,47 +69,37 @@ func (x *Monitor) sampleLoad() adminapi.Load {
 	if image == nil || !x.Ready.Load() {
 		return adminapi.Load{Topics: []adminapi.TopicLoad{}, Groups: []adminapi.GroupLag{}}
 	}
-	return adminapi.Load{Topics: x.topicLoads(image, x.Work.Now()), Groups: x.groupLags(image), Txns: x.txnLoad()}
+	return adminapi.Load{Topics: x.topicLoads(image), Groups: x.groupLags(image), Txns: x.txnLoad()}
 }
 
-// topicLoads adds up what went through the partitions that are hosted here since the last
-// look, by topic.
-func (x *Monitor) topicLoads(image *metafsm.Image, now time.Time) []adminapi.TopicLoad {
-	l := &x.load
-	if l.topics == nil {
-		l.topics = make(map[metafsm.TopicID]*topicLoad)
+// currentTopics iterates over the topics of the image that is current when the iteration starts.
+// An older image would make [traffic] forget the counts of a new topic.
+func (x *Monitor) currentTopics(yield func(*metafsm.Topic) bool) {
+	if image := x.Image.Load(); image != nil {
+		image.Topics()(yield)
 	}
-	out := make([]adminapi.TopicLoad, 0, image.NumTopics())
+}
+
+// topicLoads returns the traffic and size of each topic that this node leads or has served.
+func (x *Monitor) topicLoads(image *metafsm.Image) []adminapi.TopicLoad {
+	totals := x.load.traffic.read(x.currentTopics, x.Table)
+	out := make([]adminapi.TopicLoad, 0, len(totals))
 	for t := range image.Topics() {
-		s := l.topics[t.ID]
-		if s == nil {
-			s = &topicLoad{TopicLoad: adminapi.TopicLoad{Topic: t.Name}, since: now}
-			l.topics[t.ID] = s
-		}
-		s.lastSeen, s.Bytes, s.Partitions = now, 0, 0
+		s, exists := totals[t.ID]
 		for i := range t.Partitions {
 			h := x.Table.Get(t.Partitions[i].ID)
 			if h == nil {
 				continue
 			}
-			s.RecordsIn += h.Traffic.RecordsIn.Swap(0)
-			s.BytesIn += h.Traffic.BytesIn.Swap(0)
-			s.RecordsOut += h.Traffic.RecordsOut.Swap(0)
-			s.BytesOut += h.Traffic.BytesOut.Swap(0)
 			if log := h.Log(); log != nil && h.Role.Load().Local {
 				s.Partitions++
 				s.Bytes += log.View().KnownBytes()
 			}
 		}
-		if span := now.Sub(s.since); span >= rateSpan {
-			s.InRate, s.OutRate = float64(s.RecordsIn-s.in)/span.Seconds(), float64(s.RecordsOut-s.out)/span.Seconds()
-			s.since, s.in, s.out = now, s.RecordsIn, s.RecordsOut
-		}
-		if s.Partitions > 0 || s.RecordsIn+s.RecordsOut > 0 {
-			out = append(out, s.TopicLoad)
+		if exists && (s.Partitions > 0 || s.RecordsIn+s.RecordsOut > 0) {
+			out = append(out, s)
 		}
 	}
-	maps.DeleteFunc(l.topics, func(_ metafsm.TopicID, s *topicLoad) bool { return s.lastSeen != now }) // deleted
 	return out
 }
 

@@ -135,6 +135,7 @@ func (x *Monitor) Start() {
 			facts := x.facts()
 			x.PublishMetaLeader()
 			x.watchLeaders(facts.Now)
+			x.load.traffic.tick(x.currentTopics, x.Table, facts.Now)
 			x.SetDelay(delayOf(facts))
 			findings := record.Examine(facts)
 			x.logFindings(findings)

@@ -1,11 +1,11 @@
-# A cluster of three on one machine, each node with a volume of its own:
+# A three-node cluster on one machine, with one volume per node:
 #
 #   docker load -i chronik_VERSION_linux_amd64.image.tar
 #   docker compose -f compose.yaml up -d
 #
-# Programs on this machine connect to localhost:9092, 19092 or 29092, other containers of the
-# project to chronik1:9095, chronik2:9095 or chronik3:9095. On three machines run one node on
-# each: only another machine protects against the loss of a machine.
+# Clients on the host connect to localhost:9092, 19092 or 29092. Other containers of the project
+# connect to chronik1:9095, chronik2:9095 or chronik3:9095. This cluster does not survive the loss
+# of its machine: in production, run each node on its own machine.
 #
 # 'up' replaces all changed containers at once. To upgrade without an outage, go node by node:
 #

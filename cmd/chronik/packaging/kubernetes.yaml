@@ -1,4 +1,4 @@
-# A cluster of three: kubectl apply -f kubernetes.yaml
+# A three-node cluster: kubectl apply -f kubernetes.yaml
 #
 # Clients connect to chronik:9092, from other namespaces to chronik.NAMESPACE:9092. Set the image's registry and
 # version, the class and size of the volumes, and the memory; --memory is three quarters of the limit.
@@ -87,7 +87,7 @@ spec:
     metadata:
       labels: { app.kubernetes.io/name: chronik }
     spec:
-      # Kubernetes' own variables for a service of this name would look like settings.
+      # The CHRONIK_* variables that Kubernetes sets for the service would be read as settings.
       enableServiceLinks: false
       # Longer than a graceful shutdown (--shutdown-timeout).
       terminationGracePeriodSeconds: 30

@@ -1,11 +1,11 @@
-# What the packages for Debian and Red Hat hold; 'make release' fills the variables.
+# Contents of the Debian and Red Hat packages. 'make release' sets the variables.
 name: chronik
 arch: ${ARCH}
 version: ${VERSION}
 section: net
 maintainer: The Chronik project
 description: |
-  Event broker that any Kafka client can use
+  Kafka-compatible event broker
   One binary without a JVM. Every partition is replicated by Raft and fsynced before it is
   acknowledged.
 license: Apache-2.0
@@ -26,5 +26,5 @@ contents:
   - { src: "${SHARED}/completions/chronik.fish", dst: /usr/share/fish/vendor_completions.d/chronik.fish, expand: true }
   - { src: "${SHARED}/completions/_chronik", dst: /usr/share/zsh/vendor-completions/_chronik, packager: deb, expand: true }
   - { src: "${SHARED}/completions/_chronik", dst: /usr/share/zsh/site-functions/_chronik, packager: rpm, expand: true }
-  - { src: ../../../README.md, dst: /usr/share/doc/chronik/README.md }
+  - { src: "${MANUAL}", dst: /usr/share/doc/chronik, expand: true }
   - { src: ../../../LICENSE, dst: /usr/share/doc/chronik/copyright }

@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// archive writes the program with its manual and completions for people who unpack it
-// themselves: a zip for Windows, else a compressed tar.
+// archive writes the binary, the manual, man pages and completions as a zip file for Windows, and
+// as a compressed tar file for other systems.
 func (r *release) archive(program, goos, arch string) error {
 	name := fmt.Sprintf("chronik_%s_%s_%s", r.version, goos, arch)
 	manifest, err := r.kubernetesManifest(filepath.Dir(program))
@@ -25,19 +25,20 @@ func (r *release) archive(program, goos, arch string) error {
 	}
 	files := []file{
 		{program, programName(goos), 0o755, 0},
-		{filepath.Join(repository, "README.md"), "README.md", 0o644, 0},
 		{filepath.Join(repository, "LICENSE"), "LICENSE", 0o644, 0},
 		{"compose.yaml", "compose.yaml", 0o644, 0},
 		{manifest, "kubernetes.yaml", 0o644, 0},
 	}
-	err = fs.WalkDir(os.DirFS(r.shared), ".", func(p string, d fs.DirEntry, err error) error {
-		if err == nil && !d.IsDir() {
-			files = append(files, file{filepath.Join(r.shared, p), p, 0o644, 0})
+	for _, dir := range []string{r.manual, r.shared} {
+		err := fs.WalkDir(os.DirFS(dir), ".", func(p string, d fs.DirEntry, err error) error {
+			if err == nil && !d.IsDir() && p != "LICENSE" { // already listed
+				files = append(files, file{filepath.Join(dir, p), p, 0o644, 0})
+			}
+			return err
+		})
+		if err != nil {
+			return err
 		}
-		return err
-	})
-	if err != nil {
-		return err
 	}
 	if goos == "windows" {
 		return r.create(name+".zip", func(w io.Writer) error { return writeZip(w, name, files, r.date) })
@@ -56,7 +57,12 @@ func (r *release) kubernetesManifest(dir string) (string, error) {
 		return "", err
 	}
 	manifest := filepath.Join(dir, "kubernetes.yaml")
-	return manifest, os.WriteFile(manifest, bytes.ReplaceAll(template, []byte("chronik:VERSION"), []byte("chronik:"+r.version)), 0o644)
+	return manifest, os.WriteFile(manifest, r.pinImage(template), 0o644)
+}
+
+// pinImage replaces the placeholder image tag in a Kubernetes manifest by this release's version.
+func (r *release) pinImage(manifest []byte) []byte {
+	return bytes.ReplaceAll(manifest, []byte("chronik:VERSION"), []byte("chronik:"+r.version))
 }
 
 // create writes a file of the release.
@@ -71,15 +77,15 @@ func (r *release) create(name string, write func(io.Writer) error) error {
 	return nil
 }
 
-// file is one of an archive.
+// file is an entry of an archive.
 type file struct {
 	from string // empty: a directory
 	to   string
 	mode int64
-	user int // its owner, by number; the group is always 0
+	user int // numeric owner; the group is always 0
 }
 
-// writeTar writes files below dir. Nothing in it depends on when and by whom it is written.
+// writeTar writes files below dir. The output does not depend on the time or the current user.
 func writeTar(out io.Writer, dir string, files []file, date time.Time) error {
 	w := tar.NewWriter(out)
 	for _, f := range files {

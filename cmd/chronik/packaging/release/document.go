@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 )
 
-// document makes the manual and the completions from the help of the program's commands.
+// document generates the man pages and shell completions by running the binary.
 func (r *release) document(host string) error {
 	if err := r.build(host); err != nil {
 		return err
@@ -21,7 +21,7 @@ func (r *release) document(host string) error {
 	cmd := exec.Command(host, "man", man)
 	cmd.Env = append(os.Environ(), fmt.Sprintf("SOURCE_DATE_EPOCH=%d", r.date.Unix()))
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("manual: %w: %s", err, out)
+		return fmt.Errorf("man pages: %w: %s", err, out)
 	}
 	for shell, file := range map[string]string{"bash": "chronik.bash", "zsh": "_chronik", "fish": "chronik.fish"} {
 		script, err := exec.Command(host, "completion", shell).Output()
@@ -35,7 +35,7 @@ func (r *release) document(host string) error {
 	return compressPages(man)
 }
 
-// compressPages replaces the pages by compressed ones, as distributions want them.
+// compressPages gzips the man pages, as distributions require.
 func compressPages(dir string) error {
 	pages, err := filepath.Glob(filepath.Join(dir, "*.1"))
 	if err != nil {

@@ -24,8 +24,8 @@ const (
 	imageData = "/var/lib/chronik"
 )
 
-// imageConfig is how a container runs unless it is told otherwise: a node that clients on the
-// machine reach, if its port 9092 is published.
+// imageConfig returns the container's defaults: a single node that clients on the host can
+// reach once port 9092 is published.
 func imageConfig() v1.Config {
 	return v1.Config{
 		User:       fmt.Sprintf("%d:%d", imageUser, imageUser),
@@ -51,7 +51,7 @@ func imageConfig() v1.Config {
 }
 
 // image writes a container image as an archive that docker, podman, containerd and skopeo
-// load: an OCI layout with Docker's older list of contents beside.
+// load: an OCI layout plus Docker's legacy manifest.
 func (r *release) image(program, arch string) error {
 	img, err := r.newImage(program, arch)
 	if err != nil {
@@ -89,7 +89,7 @@ func (r *release) image(program, arch string) error {
 	return r.create(fmt.Sprintf("chronik_%s_linux_%s.image.tar", r.version, arch), func(w io.Writer) error { return writeTar(w, "", files, r.date) })
 }
 
-// newImage has one layer: the program, its user's name, and the directory for the volume.
+// newImage returns an image with one layer: the binary, its user, and the data directory.
 func (r *release) newImage(program, arch string) (v1.Image, error) {
 	names := map[string]string{
 		"passwd": fmt.Sprintf("root:x:0:0::/:\nchronik:x:%d:%d::%s:\n", imageUser, imageUser, imageData),
@@ -128,7 +128,7 @@ func (r *release) newImage(program, arch string) (v1.Image, error) {
 	return mutate.ConfigFile(img, config)
 }
 
-// writeDockerManifest writes what docker load reads where it knows no OCI layouts.
+// writeDockerManifest writes the manifest for Docker versions that cannot load OCI layouts.
 func writeDockerManifest(dir string, img v1.Image, tags []string) error {
 	manifest, err := img.Manifest()
 	if err != nil {

@@ -1,5 +1,5 @@
-// Command release builds what people install: archives, packages for Debian and Red Hat, and
-// container images, with their checksums. The same commit gives the same bytes. 'make release'
+// Command release builds the archives, the packages for Debian and Red Hat, and the
+// container images, with their checksums. The build is reproducible. 'make release'
 // runs it.
 package main
 
@@ -15,23 +15,24 @@ import (
 	"time"
 )
 
-// platforms are those that a release is for. Windows gets the client commands.
+// platforms are the default targets of a release. Windows gets only the client commands.
 const platforms = "linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64"
 
-// repository is where the program's module is, from the directory of this one's parent,
-// where the program works.
+// repository is the repository root, relative to this command's working directory,
+// cmd/chronik/packaging.
 const repository = "../../.."
 
-// release is what is built, and from what.
+// release holds the version and the directories of one build.
 type release struct {
 	out     string // directory
 	version string
-	date    time.Time // of the commit: that of all files
-	shared  string    // directory of what is the same on all platforms
+	date    time.Time // commit time, used as the timestamp of all files
+	shared  string    // directory of the man pages and completions
+	manual  string    // directory of the manual
 }
 
 func main() {
-	out := flag.String("out", filepath.Join(repository, "bin", "release"), "`directory` for what is built; what is in it is removed")
+	out := flag.String("out", filepath.Join(repository, "bin", "release"), "output `directory`; its contents are deleted first")
 	chosen := flag.String("platforms", platforms, "`OS/ARCH ...` to build for")
 	flag.Parse()
 	if err := run(*out, strings.Fields(*chosen)); err != nil {
@@ -63,7 +64,10 @@ func run(out string, chosen []string) error {
 		return err
 	}
 	defer os.RemoveAll(built)
-	r.shared = filepath.Join(built, "shared")
+	r.shared, r.manual = filepath.Join(built, "shared"), filepath.Join(built, "manual")
+	if err := r.copyManual(); err != nil {
+		return err
+	}
 	if err := r.document(filepath.Join(built, "host")); err != nil {
 		return err
 	}
@@ -101,7 +105,7 @@ func programName(goos string) string {
 
 var declared = regexp.MustCompile(`(?m)^var version = "(.+)"$`)
 
-// identify finds the version: the commit's tag, or else that of the source with the commit.
+// identify finds the version: the commit's tag, or else the source's version plus the commit.
 func (r *release) identify() error {
 	stamp, err := output("git", "log", "-1", "--format=%ct %h")
 	if err != nil {
@@ -129,7 +133,7 @@ func (r *release) identify() error {
 	if match == nil {
 		return fmt.Errorf("version.go declares no version")
 	}
-	// Later commits are newer to package managers.
+	// The timestamp makes package managers sort later commits higher.
 	r.version = fmt.Sprintf("%s.%s.g%s", match[1], r.date.Format("200601021504"), commit)
 	if changes != "" {
 		r.version += ".modified"
@@ -137,7 +141,7 @@ func (r *release) identify() error {
 	return nil
 }
 
-// build builds the program for a platform.
+// build compiles the binary for a platform.
 func (r *release) build(program string, platform ...string) error {
 	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=auto", "-ldflags", "-s -w -X main.version="+r.version, "-o", program, "./cmd/chronik")
 	cmd.Dir = repository
@@ -149,7 +153,7 @@ func (r *release) build(program string, platform ...string) error {
 	return nil
 }
 
-// sum writes the checksums of all that was built, for sha256sum -c.
+// sum writes the checksums of all output files, for sha256sum -c.
 func (r *release) sum() error {
 	files, err := os.ReadDir(r.out)
 	if err != nil {

@@ -9,9 +9,9 @@ import (
 	_ "github.com/goreleaser/nfpm/v2/rpm" // registers itself
 )
 
-// packages writes the packages for Debian and Red Hat. linux/nfpm.yaml says what they hold.
+// packages writes the packages for Debian and Red Hat. linux/nfpm.yaml lists their contents.
 func (r *release) packages(program, arch string) error {
-	variables := map[string]string{"ARCH": arch, "VERSION": r.version, "BUILT": filepath.Dir(program), "SHARED": r.shared}
+	variables := map[string]string{"ARCH": arch, "VERSION": r.version, "BUILT": filepath.Dir(program), "SHARED": r.shared, "MANUAL": r.manual}
 	for _, format := range []string{"deb", "rpm"} {
 		config, err := nfpm.ParseFileWithEnvMapping("linux/nfpm.yaml", func(name string) string { return variables[name] })
 		if err != nil {

@@ -103,7 +103,7 @@ func programName(goos string) string {
 	return "chronik"
 }
 
-var declared = regexp.MustCompile(`(?m)^var version = "(.+)"$`)
+var declared = regexp.MustCompile(`(?m)^var Version = "(.+)"$`)
 
 // identify finds the version: the commit's tag, or else the source's version plus the commit.
 func (r *release) identify() error {
@@ -125,7 +125,7 @@ func (r *release) identify() error {
 		r.version = strings.TrimPrefix(tag, "v")
 		return nil
 	}
-	source, err := os.ReadFile("../version.go")
+	source, err := os.ReadFile("../internal/cli/version.go")
 	if err != nil {
 		return err
 	}

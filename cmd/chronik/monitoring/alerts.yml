@@ -10,8 +10,8 @@
 # severity yellow: nothing is lost yet; look today.
 # No alert is green.
 #
-# chronik_doctor_found is what 'chronik doctor check' finds. It says since when, whom it hurts
-# and what to do; each kind has an alert here, and its name stands in docs/operate.md.
+# chronik_doctor_found counts the findings of 'chronik doctor check'. Each kind has an alert here
+# and is explained in docs/operations/troubleshooting.md.
 groups:
   - name: chronik-red
     rules:

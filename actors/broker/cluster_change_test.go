@@ -103,7 +103,7 @@ func TestNodesAreDrainedAndRemoved(t *testing.T) {
 	c := startTrio(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	require.Contains(t, refused(ctx, t, c.b[0], adminapi.Change{Action: adminapi.ActionDrain, Node: "3"}), "no other live broker can take the replica of broker 3 over")
+	require.Contains(t, refused(ctx, t, c.b[0], adminapi.Change{Action: adminapi.ActionDrain, Node: "3"}), "no other live broker can take over the replica of broker 3")
 	require.Contains(t, refused(ctx, t, c.b[0], adminapi.Change{Action: adminapi.ActionRemove, Node: "3"}), "is running")
 	require.Contains(t, refused(ctx, t, c.b[0], adminapi.Change{Action: adminapi.ActionRemove, Node: "nobody"}), "there is no node nobody")
 	require.Contains(t, refused(ctx, t, c.b[0], adminapi.Change{Action: adminapi.ActionTransfer, Shard: 99, Node: "1"}), "there is no shard 99")

@@ -116,7 +116,7 @@ func TestTwoLevelsLiveTogetherAndOlderProgramsAreRefused(t *testing.T) {
 	old.MaxLevel = 1
 	old.Join = []string{c.b[2].Addrs().Gossip}
 	_, err = broker.Start(ctx, old)
-	require.ErrorContains(t, err, "the cluster has finalized level 2")
+	require.ErrorContains(t, err, "the cluster has finalized feature level 2")
 	require.ErrorContains(t, err, "supports levels up to 1: use a newer chronik")
 
 	// What the log and the checkpoints say of levels is followed after a restart.

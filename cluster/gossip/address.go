@@ -18,7 +18,7 @@ func isWildcard(host string) bool {
 func ownIP(interfaces func() ([]net.IP, error)) (net.IP, error) {
 	ips, err := interfaces()
 	if err != nil {
-		return nil, fmt.Errorf("addresses of this machine: %w", err)
+		return nil, fmt.Errorf("list this machine's addresses: %w", err)
 	}
 	best, bestRank := net.IP(nil), 0
 	for _, ip := range ips {
@@ -37,8 +37,8 @@ func ownIP(interfaces func() ([]net.IP, error)) (net.IP, error) {
 		}
 	}
 	if best == nil {
-		return nil, fmt.Errorf("this machine has no address but loopback, and the node listens on a wildcard: " +
-			"set the address to advertise, or bind to an address")
+		return nil, fmt.Errorf("the node listens on a wildcard address and this machine has only loopback addresses: " +
+			"set --advertise-gossip-addr, or bind to a specific address")
 	}
 	return best, nil
 }
@@ -161,7 +161,7 @@ func splitPort(addr string) (string, int, error) {
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil {
-		return "", 0, fmt.Errorf("address %s: port %q", addr, port)
+		return "", 0, fmt.Errorf("address %s: invalid port %q", addr, port)
 	}
 	return host, int(n), nil
 }

@@ -14,7 +14,7 @@ var (
 	// ErrKeys is wrapped when a peer and this node cannot read each other.
 	ErrKeys = errors.New("gossip keys differ")
 	// ErrNoAnswer is wrapped when a peer closed the connection without a word.
-	ErrNoAnswer = errors.New("no answer to a join")
+	ErrNoAnswer = errors.New("no response to the join request")
 	// ErrNameTaken is wrapped when another live process uses this node's name. Fatal.
 	ErrNameTaken = errors.New("node name is taken")
 	// ErrUnconfirmed is wrapped when peers were reached but none shows this
@@ -69,9 +69,9 @@ func classify(err error) error {
 	case has("encryption is configured but remote state is not encrypted"):
 		return fmt.Errorf("%w: this node has a gossip key and the peer has none", ErrKeys)
 	case has("could decrypt the message", "no installed keys", "decrypt"):
-		return fmt.Errorf("%w: none of this node's keys reads what the peer sends, or the other way round", ErrKeys)
+		return fmt.Errorf("%w: this node and the peer have no key in common that decrypts each other's messages", ErrKeys)
 	case has("EOF", "connection reset"):
-		return fmt.Errorf("%w: the peer closed the connection; it has another cluster name, or that is no gossip port", ErrNoAnswer)
+		return fmt.Errorf("%w: the peer closed the connection; it has another cluster name, or the address is not a gossip port", ErrNoAnswer)
 	default:
 		return err
 	}

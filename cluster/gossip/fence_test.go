@@ -155,7 +155,7 @@ func TestForeignClusterIsRefused(t *testing.T) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	require.Equal(t, 1, strings.Count(b.logged.String(), "peer refused"))
+	require.Equal(t, 1, strings.Count(b.logged.String(), "gossip peer rejected"))
 }
 
 // TestNodeWithoutClusterBridgesNothing: it may meet either, and then counts as one of them.
@@ -380,7 +380,7 @@ func TestGarbageIsSurvived(t *testing.T) {
 	_, err := c.list.Join([]string{a.Addr()})
 	require.NoError(t, err)
 	until(t, "the unreadable node is refused", func() bool {
-		return find(a, func(e *Refused) bool { return e.Peer == "c" && strings.Contains(e.Reason, "cannot be read") })
+		return find(a, func(e *Refused) bool { return e.Peer == "c" && strings.Contains(e.Reason, "cannot decode the attributes") })
 	})
 	b.join(a)
 	until(t, "a sees b", func() bool { _, ok := a.sees("b"); return ok })
@@ -390,7 +390,7 @@ func TestGarbageIsSurvived(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, families, 3)
 	_, err = Open(Options{BindAddr: "127.0.0.1:0", Self: Node{Name: "k", BootEpoch: 1}, Registerer: reg})
-	require.ErrorContains(t, err, "metrics of gossip")
+	require.ErrorContains(t, err, "register gossip metrics")
 }
 
 func TestJoinErrorsUnwrap(t *testing.T) {

@@ -130,7 +130,7 @@ func (g *Gossip) start(tr *transport, logger *log.Logger) error {
 	}
 	g.list = list
 	if err := m.register(g.opts.Registerer); err != nil {
-		return errors.Join(fmt.Errorf("metrics of gossip: %w", err), list.Shutdown())
+		return errors.Join(fmt.Errorf("register gossip metrics: %w", err), list.Shutdown())
 	}
 	g.stopped.Add(1)
 	go g.announce()
@@ -162,7 +162,7 @@ func (g *Gossip) Update(n Node) error {
 	n.Keyed, n.seeds = was.Keyed, was.seeds
 	switch {
 	case n.Name != was.Name || n.BootEpoch != was.BootEpoch:
-		return fmt.Errorf("node %s: name and boot epoch are fixed while it runs", was.Name)
+		return fmt.Errorf("node %s: name and boot epoch cannot change while it runs", was.Name)
 	case was.ClusterID != "" && n.ClusterID != was.ClusterID:
 		return fmt.Errorf("node %s belongs to cluster %s and cannot change to %q", was.Name, was.ClusterID, n.ClusterID)
 	}
@@ -196,7 +196,7 @@ func (g *Gossip) announce() {
 		case <-g.kick:
 		}
 		if err := g.list.UpdateNode(announceMax); err != nil {
-			g.log.Debug().Err(err).Msg("changed facts are sent again")
+			g.log.Debug().Err(err).Msg("gossiping updated node attributes failed; retrying")
 			g.tell()
 		}
 	}
@@ -234,11 +234,11 @@ func (g *Gossip) Leave(timeout time.Duration) error {
 	if meta, err := n.Encode(); err == nil {
 		g.table.setSelf(n, meta)
 		if err := g.list.UpdateNode(timeout / 2); err != nil {
-			g.log.Debug().Err(err).Msg("nobody heard that this node stops")
+			g.log.Debug().Err(err).Msg("gossiping this node's shutdown failed")
 		}
 	}
 	if err := g.list.Leave(timeout); err != nil {
-		g.log.Debug().Err(err).Msg("not everybody may have heard that this node has left")
+		g.log.Debug().Err(err).Msg("leave announcement may not have reached all peers")
 	}
 	return nil
 }

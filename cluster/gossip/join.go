@@ -179,14 +179,14 @@ func (g *Gossip) taken(theirs string) error {
 	g.log.Error().Str("node", name).Str("addr", g.addr).Str("other", theirs).
 		Msg("node name is taken by a live process")
 	g.opts.Events(&Conflict{Name: name, Ours: g.addr, Theirs: theirs, Fatal: true})
-	return fmt.Errorf("%w: a live node at %s is called %s, and so is this one at %s; give each node a name of its own, or stop the other",
+	return fmt.Errorf("%w: a live node at %s is named %s, as is this node at %s; give each node a unique name, or stop the other node",
 		ErrNameTaken, theirs, name, g.addr)
 }
 
 func (g *Gossip) unconfirmed(rival string) error {
 	if rival == "" {
-		return fmt.Errorf("%w: peers were reached but do not show node %s yet", ErrUnconfirmed, g.opts.Self.Name)
+		return fmt.Errorf("%w: peers were reached but do not list node %s yet", ErrUnconfirmed, g.opts.Self.Name)
 	}
-	return fmt.Errorf("%w: peers still show node %s at %s, where nobody answers; they take this one at %s when they have given that up",
+	return fmt.Errorf("%w: peers still list node %s at %s, which does not respond; they will accept this node at %s once they declare the old address dead",
 		ErrUnconfirmed, g.opts.Self.Name, rival, g.addr)
 }

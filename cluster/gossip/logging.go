@@ -33,7 +33,7 @@ func (w *logWriter) Write(line []byte) (int, error) {
 	switch level {
 	case "ERR", "ERROR", "WARN":
 		if w.recent.allow(rest[:min(len(rest), kindBytes)]) {
-			w.log.Warn().Str("detail", rest).Msg("gossip complains")
+			w.log.Warn().Str("detail", rest).Msg("gossip library warning")
 		}
 	default:
 		w.log.Debug().Str("detail", rest).Msg("gossip")

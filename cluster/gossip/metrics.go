@@ -13,15 +13,15 @@ func newMetrics(score func() float64) *metrics {
 	return &metrics{
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "chronik_gossip_refused_total",
-			Help: "Announcements of nodes that were kept out: another cluster, or facts that cannot be read.",
+			Help: "Node announcements rejected because they come from another cluster or cannot be decoded.",
 		}),
 		undecodable: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "chronik_gossip_undecodable_total",
-			Help: "Announcements of nodes whose facts cannot be read.",
+			Help: "Node announcements that cannot be decoded.",
 		}),
 		health: prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "chronik_gossip_health_score",
-			Help: "How badly this node keeps up with probes; 0 is healthy.",
+			Help: "Gossip health score of this node: 0 is healthy, higher values mean that it falls behind on probes.",
 		}, score),
 	}
 }

@@ -92,7 +92,7 @@ const (
 )
 
 // ErrMalformed is wrapped by every error of [DecodeNode].
-var ErrMalformed = errors.New("malformed node facts")
+var ErrMalformed = errors.New("malformed node attributes")
 
 // Encode returns the facts in their wire form. The error says what is too long or wrong.
 func (n *Node) Encode() ([]byte, error) {
@@ -127,7 +127,7 @@ func (n *Node) Encode() ([]byte, error) {
 		return nil, err
 	}
 	if buf.Len() > MaxNodeBytes {
-		return nil, fmt.Errorf("the facts of node %s take %d bytes, gossip carries %d: shorten its cluster name, rack or addresses",
+		return nil, fmt.Errorf("the attributes of node %s take %d bytes, but gossip carries at most %d: shorten its cluster name, rack or addresses",
 			n.Name, buf.Len(), MaxNodeBytes)
 	}
 	return buf.Bytes(), nil
@@ -271,7 +271,7 @@ func (r *nodeReader) rest() {
 		r.err = r.dec.Skip()
 	}
 	if r.err == nil && r.left.Len() > 0 {
-		r.err = fmt.Errorf("%d bytes behind the facts", r.left.Len())
+		r.err = fmt.Errorf("%d trailing bytes", r.left.Len())
 	}
 }
 
@@ -280,7 +280,7 @@ var validName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,128}$`)
 
 func (n *Node) validate() error {
 	if !validName.MatchString(n.Name) {
-		return fmt.Errorf("node name %q: 1 to 128 letters, digits, '.', '_' and '-' are allowed", n.Name)
+		return fmt.Errorf("node name %q must consist of 1 to 128 letters, digits, '.', '_' and '-'", n.Name)
 	}
 	if n.NodeID < 0 || n.Expect < 0 || n.Expect > math.MaxInt32 {
 		return fmt.Errorf("node %s: broker id %d and expected nodes %d must not be negative", n.Name, n.NodeID, n.Expect)

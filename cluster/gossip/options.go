@@ -71,17 +71,17 @@ func (o *Options) ensureDefaults() {
 
 func (o *Options) validate() error {
 	if len(o.Label) > 200 {
-		return fmt.Errorf("gossip label of %d bytes: 200 are allowed", len(o.Label))
+		return fmt.Errorf("gossip label of %d bytes exceeds the limit of 200", len(o.Label))
 	}
 	for i, k := range o.Keys {
 		if err := memberlist.ValidateKey(k); err != nil {
-			return fmt.Errorf("gossip key %d has %d bytes: 16, 24 or 32 are allowed", i+1, len(k))
+			return fmt.Errorf("gossip key %d has %d bytes; it must have 16, 24 or 32", i+1, len(k))
 		}
 	}
 	p := o.Profile
 	if p.ProbeTimeout <= 0 || p.ProbeInterval <= p.ProbeTimeout || p.SuspicionMult <= 0 || p.SuspicionMaxMult <= 0 ||
 		p.GossipInterval <= 0 || p.TCPTimeout <= 0 || p.ConfirmTimeout <= 0 {
-		return errors.New("gossip profile: all values must be above zero, the probe interval above its timeout")
+		return errors.New("gossip profile: all values must be positive, and the probe interval must exceed the probe timeout")
 	}
 	return nil
 }

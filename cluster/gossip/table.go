@@ -78,13 +78,13 @@ func (t *table) admit(p *memberlist.Node) error {
 	}
 	n, err := DecodeNode(p.Meta)
 	if err == nil && n.Name != p.Name {
-		err = fmt.Errorf("%w: they are those of %q", ErrMalformed, n.Name)
+		err = fmt.Errorf("%w: they belong to node %q", ErrMalformed, n.Name)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err != nil {
 		t.metrics.undecodable.Inc()
-		err = fmt.Errorf("the facts of node %q cannot be read: %w", p.Name, err)
+		err = fmt.Errorf("cannot decode the attributes of node %q: %w", p.Name, err)
 		t.refused(p.Name, address(p), err.Error())
 		return err
 	}
@@ -107,8 +107,8 @@ type sentenceError string
 func (e sentenceError) Error() string { return string(e) }
 
 func sentence(mine, theirs, peer, addr string) string {
-	return fmt.Sprintf("%s this node belongs to cluster %s, node %s at %s to cluster %s; check the addresses to join, "+
-		"or start the one that moves with an empty data directory", foreignSentence, mine, peer, addr, theirs)
+	return fmt.Sprintf("%s this node belongs to cluster %s, node %s at %s to cluster %s; check the --join addresses, "+
+		"or, to move a node to the other cluster, start it with an empty data directory", foreignSentence, mine, peer, addr, theirs)
 }
 
 // refused reports a refusal, once in a while per peer. The caller holds mu.
@@ -117,7 +117,7 @@ func (t *table) refused(peer, addr, reason string) {
 	if !t.recent.allow("refused " + peer + " " + addr) {
 		return
 	}
-	t.log.Warn().Str("peer", peer).Str("addr", addr).Str("reason", reason).Msg("peer refused")
+	t.log.Warn().Str("peer", peer).Str("addr", addr).Str("reason", reason).Msg("gossip peer rejected")
 	t.events(&Refused{Peer: peer, Addr: addr, Reason: reason})
 }
 

@@ -58,12 +58,12 @@ func pointerToACL(x *codec, a **authz.ACL) {
 func (c *AlterACLs) apply(d *draft) Result {
 	for i := range c.Add {
 		if !validACL(&c.Add[i]) {
-			return refuse(kerr.InvalidRequest, "the ACL of %q for %q has no form that is known", c.Add[i].Principal, c.Add[i].Name)
+			return refuse(kerr.InvalidRequest, "the ACL of principal %q for resource %q is malformed", c.Add[i].Principal, c.Add[i].Name)
 		}
 	}
 	after := d.image.acls.With(c.Add, c.Remove)
 	if len(after.All()) > maxACLs {
-		return refuse(kerr.PolicyViolation, "a cluster has at most %d ACLs", maxACLs)
+		return refuse(kerr.PolicyViolation, "a cluster can have at most %d ACLs", maxACLs)
 	}
 	d.image.acls = after
 	return Result{}

@@ -40,7 +40,7 @@ func (c *SetBrokerConfig) apply(d *draft) Result {
 		return refuse(kerr.BrokerIDNotRegistered, "broker %d is not registered", c.ID)
 	}
 	if len(c.Set) > maxOverrides || len(c.Unset) > maxOverrides {
-		return refuse(kerr.InvalidConfig, "at most %d configurations can be changed at once", maxOverrides)
+		return refuse(kerr.InvalidConfig, "at most %d configurations can be changed in one request", maxOverrides)
 	}
 	after := old.Overrides
 	if c.Replace {
@@ -48,7 +48,7 @@ func (c *SetBrokerConfig) apply(d *draft) Result {
 	}
 	after = alterOverrides(after, c.Set, c.Unset)
 	if !validOverrides(after) {
-		return refuse(kerr.InvalidConfig, "the configuration of broker %d is too large", c.ID)
+		return refuse(kerr.InvalidConfig, "the configuration of broker %d (%s) is too large", c.ID, old.Name)
 	}
 	if !slices.Equal(after, old.Overrides) {
 		b := *old

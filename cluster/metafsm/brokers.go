@@ -48,12 +48,12 @@ func (c *InitCluster) apply(d *draft) Result {
 		return Result{}
 	}
 	if !validName(c.ClusterID) || c.MetaShard == 0 || c.MetaShard > maxCounter || len(c.Members) == 0 || len(c.Members) > maxReplicas {
-		return refuse(kerr.InvalidRequest, "a cluster needs an id, a metadata shard and members")
+		return refuse(kerr.InvalidRequest, "a cluster needs an ID, a metadata shard and members")
 	}
 	s := &Shard{ID: c.MetaShard, Kind: Meta, Level: 1, nextReplica: 1}
 	for at, m := range c.Members {
 		if !validName(m.Name) || i.BrokerByName(m.Name) != nil || m.ReplicaID == 0 || m.ReplicaID > maxCounter || s.hasReplica(m.ReplicaID) {
-			return refuse(kerr.InvalidRequest, "member %d needs a name and a replica id of its own", at)
+			return refuse(kerr.InvalidRequest, "member %d needs a name and a unique replica ID", at)
 		}
 		b := &Broker{ID: i.next.broker, Name: m.Name, Fenced: true}
 		i.next.broker++
@@ -104,7 +104,7 @@ func (c *RegisterBroker) apply(d *draft) Result {
 		return refuse(kerr.InvalidRegistration, "a broker needs a name and distinct named listeners")
 	}
 	if c.MaxLevel < i.level {
-		return refuse(kerr.UnsupportedVersion, "the cluster has finalized level %d, the program of node %s supports levels up to %d: use a newer chronik there", i.level, c.Name, c.MaxLevel)
+		return refuse(kerr.UnsupportedVersion, "the cluster has finalized feature level %d, but the binary of node %s supports levels up to %d: use a newer chronik on that node", i.level, c.Name, c.MaxLevel)
 	}
 	b := &Broker{Name: c.Name, BootEpoch: c.BootEpoch, Listeners: c.Listeners, Rack: c.Rack, MaxLevel: c.MaxLevel}
 	if old := i.BrokerByName(c.Name); old != nil {
@@ -112,7 +112,7 @@ func (c *RegisterBroker) apply(d *draft) Result {
 			return refuse(kerr.DuplicateBrokerRegistration, "broker %s has id %d, not %d", c.Name, old.ID, c.ID)
 		}
 		if c.BootEpoch < old.BootEpoch {
-			return refuse(kerr.StaleBrokerEpoch, "broker %s has registered with boot epoch %d, later than %d", c.Name, old.BootEpoch, c.BootEpoch)
+			return refuse(kerr.StaleBrokerEpoch, "broker %s has already registered with boot epoch %d, which is later than %d", c.Name, old.BootEpoch, c.BootEpoch)
 		}
 		b.ID, b.Cordoned, b.Label, b.Overrides = old.ID, old.Cordoned, old.Label, old.Overrides
 	} else if res := c.newID(i, b); res.Code != 0 {
@@ -137,13 +137,13 @@ func (c *RegisterBroker) valid() bool {
 
 func (c *RegisterBroker) newID(i *Image, b *Broker) Result {
 	if len(i.brokers) >= maxBrokers {
-		return refuse(kerr.PolicyViolation, "a cluster has at most %d brokers", maxBrokers)
+		return refuse(kerr.PolicyViolation, "a cluster can have at most %d brokers", maxBrokers)
 	}
 	b.ID = i.next.broker
 	if c.ID != 0 {
 		// Ids below the counter may have belonged to a removed broker.
 		if c.ID < i.next.broker {
-			return refuse(kerr.DuplicateBrokerRegistration, "broker id %d is or was taken", c.ID)
+			return refuse(kerr.DuplicateBrokerRegistration, "broker id %d is in use or belonged to a removed broker", c.ID)
 		}
 		b.ID = c.ID
 	}
@@ -172,7 +172,7 @@ func (c *FenceBroker) apply(d *draft) Result {
 		return refuse(kerr.BrokerIDNotRegistered, "broker %d is not registered", c.ID)
 	}
 	if old.BootEpoch != c.BootEpoch {
-		return refuse(kerr.StaleBrokerEpoch, "broker %d is at boot epoch %d, not %d", c.ID, old.BootEpoch, c.BootEpoch)
+		return refuse(kerr.StaleBrokerEpoch, "broker %d (%s) is at boot epoch %d, not %d", c.ID, old.Name, old.BootEpoch, c.BootEpoch)
 	}
 	if old.Fenced == c.Fenced {
 		return Result{BrokerID: c.ID}
@@ -231,7 +231,7 @@ func (c *LabelBroker) apply(d *draft) Result {
 		return refuse(kerr.BrokerIDNotRegistered, "broker %d is not registered", c.ID)
 	}
 	if len(c.Label) > maxNameBytes {
-		return refuse(kerr.InvalidRequest, "a label has at most %d bytes", maxNameBytes)
+		return refuse(kerr.InvalidRequest, "a label can have at most %d bytes", maxNameBytes)
 	}
 	if old.Label != c.Label {
 		b := *old
@@ -254,11 +254,11 @@ func (c *RemoveBroker) apply(d *draft) Result {
 		return refuse(kerr.BrokerIDNotRegistered, "broker %d is not registered", c.ID)
 	}
 	if !b.Fenced {
-		return refuse(kerr.InvalidRequest, "broker %d is not fenced", c.ID)
+		return refuse(kerr.InvalidRequest, "broker %d (%s) is not fenced; stop it first", c.ID, b.Name)
 	}
 	for _, s := range d.image.shards {
 		if _, ok := s.Replica(c.ID); ok {
-			return refuse(kerr.InvalidRequest, "broker %d still has a replica of shard %d; 'chronik cluster remove %d' gives its replicas up", c.ID, s.ID, c.ID)
+			return refuse(kerr.InvalidRequest, "broker %d (%s) still has a replica of shard %d; 'chronik cluster remove %d' removes its replicas", c.ID, b.Name, s.ID, c.ID)
 		}
 	}
 	d.image.brokers = slices.DeleteFunc(slices.Clone(d.image.brokers), func(b *Broker) bool { return b.ID == c.ID })

@@ -43,7 +43,7 @@ type record interface{ fields(x *codec) }
 
 var (
 	errExtraFields = errors.New("more fields than this version knows")
-	errTooLong     = errors.New("length exceeds the bytes that are left")
+	errTooLong     = errors.New("length exceeds the remaining bytes")
 	errRange       = errors.New("number out of range")
 	errTrailing    = errors.New("trailing bytes")
 )

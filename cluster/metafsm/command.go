@@ -153,7 +153,7 @@ type LevelError struct{ Needs, Has uint32 }
 
 // Error returns a sentence for logs and clients.
 func (e *LevelError) Error() string {
-	return fmt.Sprintf("the cluster's data are of level %d, this program supports levels up to %d: use a newer chronik", e.Needs, e.Has)
+	return fmt.Sprintf("the cluster's data requires feature level %d, but this binary supports levels up to %d: use a newer chronik", e.Needs, e.Has)
 }
 
 // envelope is a command on the wire: a msgpack array

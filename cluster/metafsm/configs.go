@@ -70,7 +70,7 @@ func (c *SetTopicConfig) apply(d *draft) Result {
 		return unknownTopic(c.Topic)
 	}
 	if len(c.Set) > maxOverrides || len(c.Unset) > maxOverrides {
-		return refuse(kerr.InvalidConfig, "at most %d configurations can be changed at once", maxOverrides)
+		return refuse(kerr.InvalidConfig, "at most %d configurations can be changed in one request", maxOverrides)
 	}
 	after := old.Overrides
 	if c.Replace {
@@ -148,7 +148,7 @@ func checkUnmet(os []Override, factor int16) error {
 	for _, o := range os {
 		if instead := topicconfig.Unmet(o.Key, o.Value, int(factor)); instead != "" {
 			return &topicconfig.Error{Key: o.Key, Reason: "value " + o.Value + " cannot take effect: " + instead +
-				"; it is accepted once all nodes run this version and 'chronik cluster features upgrade' was run"}
+				"; to set it anyway, upgrade all nodes to this version and run 'chronik cluster features upgrade'"}
 		}
 	}
 	return nil
@@ -165,7 +165,7 @@ func checkOverrides(i *Image, os []Override, factor int16) Result {
 		err = checkUnmet(os, factor)
 	}
 	if err == nil && c.Cleanup == 0 && i.level < keepAllLevel {
-		err = &topicconfig.Error{Key: "cleanup.policy", Reason: "it can be empty once all nodes run this version and 'chronik cluster features upgrade' was run"}
+		err = &topicconfig.Error{Key: "cleanup.policy", Reason: "an empty value requires feature level 2; upgrade all nodes to this version and run 'chronik cluster features upgrade'"}
 	}
 	if ce, ok := errors.AsType[*topicconfig.Error](err); ok {
 		return refuse(kerr.InvalidConfig, "%s", ce.Error())

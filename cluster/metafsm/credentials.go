@@ -158,7 +158,7 @@ func (c *SetCredentials) apply(d *draft) Result {
 	for i := range c.Set {
 		n := c.Set[i]
 		if !n.valid() {
-			return refuse(kerr.UnacceptableCredential, "the credential of user %q has no form that is known", n.User)
+			return refuse(kerr.UnacceptableCredential, "the credential of user %q is malformed", n.User)
 		}
 		n.superseded, n.lineage = false, d.image.version+1
 		at, found := slices.BinarySearchFunc(all, CredentialKey{n.User, n.Mechanism}, (*Credential).compare)
@@ -179,7 +179,7 @@ func (c *SetCredentials) apply(d *draft) Result {
 		}
 	}
 	if len(all) > maxCredentials {
-		return refuse(kerr.PolicyViolation, "a cluster has at most %d credentials", maxCredentials)
+		return refuse(kerr.PolicyViolation, "a cluster can have at most %d credentials", maxCredentials)
 	}
 	if d.image.decoySeed == "" && len(c.Seed) <= maxSecretBytes {
 		d.image.decoySeed = c.Seed

@@ -41,7 +41,7 @@ func CheckFactor(factor int16, nodes int) string {
 	case int(factor) > nodes:
 		return fmt.Sprintf("Replication factor %d is larger than the number of brokers, which is %d.", factor, nodes)
 	case factor == 2:
-		return "Replication factor 2 is not served: with a majority of two required for every write it would tolerate no failure and cost more than factor 1. Use 1, or 3 with three brokers."
+		return "Replication factor 2 is not supported: every write needs a majority, which is both replicas, so it would tolerate no failure and cost more than factor 1. Use 1, or 3 with three brokers."
 	default:
 		return ""
 	}

@@ -21,7 +21,7 @@ func (c *SetLevel) fields(x *codec) { x.u32(&c.Level) }
 func (c *SetLevel) apply(d *draft) Result {
 	i := &d.image
 	if c.Level < i.level {
-		return refuse(kerr.InvalidUpdateVersion, "the cluster is at metadata level %d already", i.level)
+		return refuse(kerr.InvalidUpdateVersion, "the cluster is already at feature level %d, which cannot be lowered", i.level)
 	}
 	if c.Level == i.level {
 		return Result{}
@@ -55,7 +55,7 @@ func (f *Feature) fields(x *codec) { x.str(&f.Name); x.i16(&f.Level) }
 func (c *SetFeature) apply(d *draft) Result {
 	fs := d.image.features
 	if !validName(c.Name) || c.Level < 0 {
-		return refuse(kerr.InvalidRequest, "a feature needs a name and a level that is not negative")
+		return refuse(kerr.InvalidRequest, "a feature needs a name and a non-negative level")
 	}
 	at, found := slices.BinarySearchFunc(fs, c.Name, func(f Feature, name string) int { return strings.Compare(f.Name, name) })
 	switch {
@@ -66,7 +66,7 @@ func (c *SetFeature) apply(d *draft) Result {
 		fs[at].Level = c.Level
 	case c.Level == 0:
 	case len(fs) >= maxFeatures:
-		return refuse(kerr.PolicyViolation, "a cluster has at most %d features", maxFeatures)
+		return refuse(kerr.PolicyViolation, "a cluster can have at most %d features", maxFeatures)
 	default:
 		fs = with(fs, at, Feature{Name: c.Name, Level: c.Level})
 	}
@@ -104,9 +104,9 @@ func (c *AllocateProducerIDs) apply(d *draft) Result {
 	case b == nil:
 		return refuse(kerr.BrokerIDNotRegistered, "broker %d is not registered", c.Broker)
 	case b.BootEpoch != c.BootEpoch:
-		return refuse(kerr.StaleBrokerEpoch, "broker %d is at boot epoch %d, not %d", c.Broker, b.BootEpoch, c.BootEpoch)
+		return refuse(kerr.StaleBrokerEpoch, "broker %d (%s) is at boot epoch %d, not %d", c.Broker, b.Name, b.BootEpoch, c.BootEpoch)
 	case c.Count < 1 || c.Count > maxProducerIDsBlock:
-		return refuse(kerr.InvalidRequest, "a block has between 1 and %d producer ids", maxProducerIDsBlock)
+		return refuse(kerr.InvalidRequest, "a block must have between 1 and %d producer ids", maxProducerIDsBlock)
 	case i.next.producer > maxCounter:
 		return refuse(kerr.PolicyViolation, "producer ids are exhausted")
 	}

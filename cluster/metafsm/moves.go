@@ -39,7 +39,7 @@ func (c *BeginMove) apply(d *draft) Result {
 	case from.ID == to.ID || from.Kind != to.Kind:
 		return refuse(kerr.InvalidReplicaAssignment, "partition %d cannot move from shard %d to shard %d", c.Partition, from.ID, to.ID)
 	case c.EpochBase < p.EpochBase:
-		return refuse(kerr.InvalidRequest, "epoch base %d of partition %d cannot fall to %d", p.EpochBase, c.Partition, c.EpochBase)
+		return refuse(kerr.InvalidRequest, "the epoch base %d of partition %d cannot be lowered to %d", p.EpochBase, c.Partition, c.EpochBase)
 	case i.next.partition >= maxCounter:
 		return refuse(kerr.PolicyViolation, "partition ids are exhausted")
 	}
@@ -79,11 +79,11 @@ func (c *AdvanceMove) apply(d *draft) Result {
 	i := &d.image
 	at, ok := i.moveAt(c.Partition)
 	if !ok || i.moves[at].NewID != c.NewID {
-		return refuse(kerr.NoReassignmentInProgress, "partition %d is not moving to become %d", c.Partition, c.NewID)
+		return refuse(kerr.NoReassignmentInProgress, "partition %d has no move in progress with new id %d", c.Partition, c.NewID)
 	}
 	m := *i.moves[at]
 	if c.EpochBase != 0 && c.EpochBase < m.EpochBase {
-		return refuse(kerr.InvalidRequest, "epoch base %d of the move of partition %d cannot fall to %d", m.EpochBase, c.Partition, c.EpochBase)
+		return refuse(kerr.InvalidRequest, "the epoch base %d of the move of partition %d cannot be lowered to %d", m.EpochBase, c.Partition, c.EpochBase)
 	}
 	m.EpochBase = max(m.EpochBase, c.EpochBase)
 	if !c.Done {
@@ -154,7 +154,7 @@ func (c *RestartMove) fields(x *codec) { x.u64(&c.Partition); x.u64(&c.NewID) }
 func (c *RestartMove) apply(d *draft) Result {
 	m := d.image.Move(c.Partition)
 	if m == nil || c.NewID != m.NewID {
-		return refuse(kerr.NoReassignmentInProgress, "partition %d is not moving to become %d", c.Partition, c.NewID)
+		return refuse(kerr.NoReassignmentInProgress, "partition %d has no move in progress with new id %d", c.Partition, c.NewID)
 	}
 	d.endMove(m)
 	return (&BeginMove{Partition: m.Partition, To: m.To, EpochBase: m.EpochBase}).apply(d)

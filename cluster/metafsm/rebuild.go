@@ -32,10 +32,10 @@ func (s *state) checkBrokers() error {
 	last := int32(0)
 	for _, b := range s.image.brokers {
 		if b.ID <= last || b.ID >= s.image.next.broker || names[b.Name] {
-			return fmt.Errorf("broker %d (%s) out of order, beyond the counter or twice", b.ID, b.Name)
+			return fmt.Errorf("broker %d (%s) is out of order, beyond the id counter or duplicated", b.ID, b.Name)
 		}
 		if !validOverrides(b.Overrides) {
-			return fmt.Errorf("broker %d (%s) has a bad configuration", b.ID, b.Name)
+			return fmt.Errorf("broker %d (%s) has an invalid configuration", b.ID, b.Name)
 		}
 		last = b.ID
 		names[b.Name] = true
@@ -48,19 +48,19 @@ func (s *state) checkShards() error {
 	last := uint64(0)
 	for _, sh := range i.shards {
 		if sh.ID <= last || sh.ID >= i.next.shard || sh.Kind < Meta || sh.Kind > Data {
-			return fmt.Errorf("shard %d out of order, beyond the counter or of unknown kind", sh.ID)
+			return fmt.Errorf("shard %d is out of order, beyond the id counter or of an unknown kind", sh.ID)
 		}
 		last = sh.ID
 		ids := make(map[uint64]bool, len(sh.Replicas))
 		for _, r := range sh.Replicas {
 			if i.Broker(r.NodeID) == nil || r.ReplicaID >= sh.nextReplica || ids[r.ReplicaID] {
-				return fmt.Errorf("replica %d of shard %d on unknown broker %d, beyond the counter or twice", r.ReplicaID, sh.ID, r.NodeID)
+				return fmt.Errorf("replica %d of shard %d on broker %d has an unknown broker, is beyond the id counter or is duplicated", r.ReplicaID, sh.ID, r.NodeID)
 			}
 			ids[r.ReplicaID] = true
 		}
 		for id := range sh.Closing() {
 			if id >= i.next.partition {
-				return fmt.Errorf("shard %d closes partition %d beyond the counter", sh.ID, id)
+				return fmt.Errorf("shard %d is closing partition %d, which is beyond the id counter", sh.ID, id)
 			}
 		}
 	}
@@ -71,13 +71,13 @@ func (s *state) addTopics() error {
 	d := newDraft(s.image)
 	for _, t := range s.topics {
 		if CheckTopicName(t.Name) != "" || t.ID == (TopicID{}) || d.image.Topic(t.Name) != nil || d.image.TopicByID(t.ID) != nil {
-			return fmt.Errorf("topic %q has a bad name or id, or is there twice", t.Name)
+			return fmt.Errorf("topic %q has an invalid name or id, or is duplicated", t.Name)
 		}
 		if other, ok := d.image.topics.collidesWith(t.Name); ok {
 			return fmt.Errorf("topic %q collides with %q", t.Name, other)
 		}
 		if len(t.Partitions) == 0 || len(t.Partitions) > MaxPartitions || !validOverrides(t.Overrides) {
-			return fmt.Errorf("topic %q has no partitions, too many, or a bad configuration", t.Name)
+			return fmt.Errorf("topic %q has no partitions, too many partitions or an invalid configuration", t.Name)
 		}
 		for at := range t.Partitions {
 			p := &t.Partitions[at]
@@ -85,7 +85,7 @@ func (s *state) addTopics() error {
 			_, twice := d.image.topics.partitions.get(p.ID, p.ID)
 			sh := d.image.Shard(p.Shard)
 			if twice || p.ID == 0 || p.ID >= d.image.next.partition || sh == nil || sh.IsClosing(p.ID) {
-				return fmt.Errorf("partition %d (%s-%d) in shard %d is there twice, closing, beyond the counter or in no shard", p.ID, t.Name, at, p.Shard)
+				return fmt.Errorf("partition %d (%s-%d) in shard %d is duplicated, closing, beyond the id counter or in an unknown shard", p.ID, t.Name, at, p.Shard)
 			}
 			d.linkPartition(t, *p)
 		}
@@ -125,7 +125,7 @@ func (s *state) checkCredentials() error {
 	all := s.image.credentials
 	for at, c := range all {
 		if !c.valid() || at > 0 && all[at-1].compare(CredentialKey{c.User, c.Mechanism}) >= 0 {
-			return fmt.Errorf("credential of user %q is out of order or has a bad form", c.User)
+			return fmt.Errorf("the credential of user %q is out of order or malformed", c.User)
 		}
 		c.lineage = s.image.version
 	}
@@ -135,7 +135,7 @@ func (s *state) checkCredentials() error {
 func (s *state) addACLs() error {
 	for at, a := range s.acls {
 		if !validACL(a) || at > 0 && s.acls[at-1].Compare(a) >= 0 {
-			return fmt.Errorf("ACL of %q for %q is out of order or has a bad form", a.Principal, a.Name)
+			return fmt.Errorf("the ACL of principal %q for resource %q is out of order or malformed", a.Principal, a.Name)
 		}
 	}
 	if len(s.acls) > 0 {

@@ -43,7 +43,7 @@ func (c *CreateShard) apply(d *draft) Result {
 		return refuse(kerr.InvalidRequest, "a shard of kind %s cannot be created", c.ShardKind)
 	}
 	if len(i.shards) >= maxShards || c.ID >= maxCounter {
-		return refuse(kerr.PolicyViolation, "a cluster has at most %d shards", maxShards)
+		return refuse(kerr.PolicyViolation, "a cluster can have at most %d shards", maxShards)
 	}
 	if c.Factor < 0 || c.Factor > maxReplicas {
 		return refuse(kerr.InvalidReplicationFactor, "a shard cannot have %d voters", c.Factor)
@@ -114,7 +114,7 @@ func (c *AddReplica) apply(d *draft) Result {
 		return Result{ShardID: c.Shard, ReplicaID: r.ReplicaID}
 	}
 	if len(s.Replicas) >= maxReplicas {
-		return refuse(kerr.InvalidReplicaAssignment, "a shard has at most %d replicas", maxReplicas)
+		return refuse(kerr.InvalidReplicaAssignment, "a shard can have at most %d replicas", maxReplicas)
 	}
 	s = d.shard(c.Shard)
 	r := Replica{NodeID: c.Node, ReplicaID: s.nextReplica, Role: NonVoter}
@@ -153,7 +153,7 @@ func (c *SetReplicaRole) apply(d *draft) Result {
 	case from == NonVoter && c.Role == Leaving:
 	case from == Voter && c.Role == Leaving && s.Voters() > 1:
 	default:
-		return refuse(kerr.InvalidRequest, "replica %d of shard %d cannot go from role %d to %d", c.ReplicaID, c.Shard, from, c.Role)
+		return refuse(kerr.InvalidRequest, "replica %d of shard %d cannot change from role %d to %d", c.ReplicaID, c.Shard, from, c.Role)
 	}
 	s = d.shard(c.Shard)
 	s.Replicas = slices.Clone(s.Replicas)
@@ -337,7 +337,7 @@ func (c *SetShardLevel) apply(d *draft) Result {
 		return unknownShard(c.Shard)
 	}
 	if c.Level < s.Level {
-		return refuse(kerr.InvalidUpdateVersion, "shard %d is at level %d already", c.Shard, s.Level)
+		return refuse(kerr.InvalidUpdateVersion, "shard %d is already at feature level %d", c.Shard, s.Level)
 	}
 	if c.Level > s.Level {
 		d.shard(c.Shard).Level = c.Level

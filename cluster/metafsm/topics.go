@@ -52,7 +52,7 @@ func (c *CreateTopic) apply(d *draft) Result {
 		return refuse(kerr.InvalidTopicException, "Topic '%s' collides with existing topic: %s", c.Name, other)
 	}
 	if c.ID == (TopicID{}) || i.TopicByID(c.ID) != nil {
-		return refuse(kerr.InvalidRequest, "the id of topic '%s' is zero or taken", c.Name)
+		return refuse(kerr.InvalidRequest, "the id of topic '%s' is zero or already in use", c.Name)
 	}
 	if c.Factor < 1 || c.Factor > maxReplicas {
 		return refuse(kerr.InvalidReplicationFactor, "Replication factor %d must be between 1 and %d.", c.Factor, maxReplicas)
@@ -101,10 +101,10 @@ func (d *draft) addPartitions(t *Topic, shards []uint64, ts []ShardTerm) Result 
 	for _, id := range shards {
 		s := i.Shard(id)
 		if s == nil { // it was retired after this was planned
-			return stale("partition %d of topic '%s' was given to shard %d, which does not exist", len(ps), t.Name, id)
+			return stale("partition %d of topic '%s' was assigned to shard %d, which does not exist", len(ps), t.Name, id)
 		}
 		if s.Kind != want {
-			return refuse(kerr.InvalidReplicaAssignment, "partition %d of topic '%s' was given to shard %d, which is a %s shard", len(ps), t.Name, id, s.Kind)
+			return refuse(kerr.InvalidReplicaAssignment, "partition %d of topic '%s' was assigned to shard %d, which is a %s shard", len(ps), t.Name, id, s.Kind)
 		}
 		p := Partition{ID: i.next.partition, Shard: id, Index: int32(len(ps)), EpochBase: d.epochBase(id, ts)} //nolint:gosec // at most MaxPartitions
 		i.next.partition++

@@ -137,7 +137,7 @@ func (pl *Planner) Topic(r Request) (Plan, error) {
 }
 
 func tooMany() error {
-	return refuse(kerr.PolicyViolation, "A topic has at most %d partitions.", metafsm.MaxPartitions)
+	return refuse(kerr.PolicyViolation, "A topic can have at most %d partitions.", metafsm.MaxPartitions)
 }
 
 // Grow places the partitions that a topic needs to have count in all. The
@@ -313,7 +313,7 @@ func (pl *Planner) createLeaders(plan *Plan, kind metafsm.ShardKind, n int, have
 }
 
 func (pl *Planner) tooFew(plan *Plan) error {
-	return refuse(kerr.InvalidReplicationFactor, "Replication factor %d needs new replicas, and %d brokers are available.", plan.Factor, pl.layout.usable())
+	return refuse(kerr.InvalidReplicationFactor, "Replication factor %d needs new replicas, but only %d brokers are available.", plan.Factor, pl.layout.usable())
 }
 
 func filter(in []*slot, keep func(*slot) bool) []*slot {
@@ -330,7 +330,7 @@ func filter(in []*slot, keep func(*slot) bool) []*slot {
 // ones can reach the limit.
 func (pl *Planner) create(plan *Plan, c metafsm.CreateShard) error {
 	if c.Factor != 0 && len(pl.shards) >= pl.params.MaxShards {
-		return refuse(kerr.PolicyViolation, "The request needs another shard, but there are %d of at most %d.", len(pl.shards), pl.params.MaxShards)
+		return refuse(kerr.PolicyViolation, "The request needs another shard, but the cluster already has %d and the limit is %d.", len(pl.shards), pl.params.MaxShards)
 	}
 	factor := c.Factor
 	if factor == 0 {
@@ -389,19 +389,19 @@ func (s *slot) has(list []int32) bool {
 
 func (pl *Planner) checkList(at int, list []int32, factor int) error {
 	if len(list) == 0 {
-		return refuse(kerr.InvalidReplicaAssignment, "Partition %d was given no brokers.", at)
+		return refuse(kerr.InvalidReplicaAssignment, "The assignment of partition %d lists no brokers.", at)
 	}
 	if len(list) != factor {
 		return refuse(kerr.InvalidReplicaAssignment, "Inconsistent replication factor: partition 0 has %d replicas, partition %d has %d.", factor, at, len(list))
 	}
 	for n, id := range list {
 		if slices.Contains(list[:n], id) {
-			return refuse(kerr.InvalidReplicaAssignment, "Partition %d names broker %d twice.", at, id)
+			return refuse(kerr.InvalidReplicaAssignment, "The assignment of partition %d lists broker %d twice.", at, id)
 		}
 		if n := pl.layout.node(id); n == nil {
-			return refuse(kerr.InvalidReplicaAssignment, "Partition %d names broker %d, which is not available.", at, id)
+			return refuse(kerr.InvalidReplicaAssignment, "The assignment of partition %d lists broker %d, which is not available.", at, id)
 		} else if n.cordoned {
-			return refuse(kerr.InvalidReplicaAssignment, "Partition %d names broker %d, which is drained and gets nothing new.", at, id)
+			return refuse(kerr.InvalidReplicaAssignment, "The assignment of partition %d lists broker %d, which is drained and accepts no new replicas.", at, id)
 		}
 	}
 	if reason := metafsm.CheckFactor(int16(len(list)), pl.layout.registered); reason != "" { //nolint:gosec // at most the number of brokers

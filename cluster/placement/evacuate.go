@@ -64,7 +64,7 @@ func Evacuate(i *metafsm.Image, node int32, metadata, replace bool, p Params) Ev
 		}
 	}
 	if later > 0 {
-		e.out.Waiting = append(e.out.Waiting, fmt.Sprintf("%d more of its shards come after these", later))
+		e.out.Waiting = append(e.out.Waiting, fmt.Sprintf("%d more shards are queued", later))
 	}
 	return e.out
 }
@@ -81,14 +81,14 @@ type evacuation struct {
 }
 
 func (e *evacuation) wait(s *metafsm.Shard) {
-	what := "is being taken out"
+	what := "is being removed"
 	if ReplacementComing(e.image, s) {
-		what = "waits until its successor has the data"
+		what = "is waiting for its replacement to catch up"
 	} else if node := AbsentSuccessor(e.image, s); node != 0 {
 		e.stalled = true
-		what = fmt.Sprintf("waits for its successor on broker %d, which is away: start that one, or remove it", node)
+		what = fmt.Sprintf("is waiting for its replacement on %s, which is unreachable: start or remove that node", e.broker(node))
 	}
-	e.out.Waiting = append(e.out.Waiting, fmt.Sprintf("shard %d: the replica on broker %d %s", s.ID, e.node, what))
+	e.out.Waiting = append(e.out.Waiting, fmt.Sprintf("shard %d: the replica on %s %s", s.ID, e.broker(e.node), what))
 }
 
 // coming returns the live non-voters, which can take the place of the member.
@@ -142,15 +142,23 @@ func (e *evacuation) refuse(s *metafsm.Shard, r metafsm.Replica) bool {
 	promised := stay >= WantedVoters(e.image, s, e.params) || s.Kind == metafsm.Meta
 	switch {
 	case live <= voters/2:
-		e.out.Refused = fmt.Sprintf("shard %d has %d of its %d voters, which is no majority: nothing about it can be changed until more of them are back", s.ID, live, voters)
+		e.out.Refused = fmt.Sprintf("shard %d has %d of its %d voters, which is not a majority: its membership cannot change until more voters return", s.ID, live, voters)
 	case others == 0 && successors == 0:
-		e.out.Refused = fmt.Sprintf("broker %d has the only replica of shard %d, and no other live broker can take it over", e.node, s.ID)
+		e.out.Refused = fmt.Sprintf("%s has the only replica of shard %d, and no other live broker can take it over", e.broker(e.node), s.ID)
 	case liveOthers+successors <= (others+successors)/2:
-		e.out.Refused = fmt.Sprintf("shard %d would lose its majority: without broker %d it would have %d of %d voters", s.ID, e.node, liveOthers, others)
+		e.out.Refused = fmt.Sprintf("shard %d would lose its majority: without %s it would have %d of %d voters", s.ID, e.broker(e.node), liveOthers, others)
 	case e.replace && !promised && successors == 0:
-		e.out.Refused = fmt.Sprintf("shard %d would be left with %s, and no other live broker can take the replica of broker %d over", s.ID, replicas(stay), e.node)
+		e.out.Refused = fmt.Sprintf("shard %d would be left with %s, and no other live broker can take over the replica of %s", s.ID, replicas(stay), e.broker(e.node))
 	}
 	return e.out.Refused != ""
+}
+
+// broker names a broker in a message: "broker 2 (n2)".
+func (e *evacuation) broker(id int32) string {
+	if b := e.image.Broker(id); b != nil {
+		return fmt.Sprintf("broker %d (%s)", id, b.Name)
+	}
+	return fmt.Sprintf("broker %d", id)
 }
 
 func replicas(n int) string {
@@ -165,15 +173,15 @@ func (e *evacuation) begin(s *metafsm.Shard, r metafsm.Replica) {
 	if r.Role == metafsm.Voter {
 		if n := e.candidate(s); n != nil {
 			n.replicas++
-			e.do(&metafsm.AddReplica{Shard: s.ID, Node: n.id}, fmt.Sprintf("shard %d: broker %d gets a replica", s.ID, n.id))
+			e.do(&metafsm.AddReplica{Shard: s.ID, Node: n.id}, fmt.Sprintf("shard %d: add a replica on %s", s.ID, e.broker(n.id)))
 		}
 		if s.Voters() == 1 {
-			e.out.Waiting = append(e.out.Waiting, fmt.Sprintf("shard %d: waits until another replica has the data", s.ID))
+			e.out.Waiting = append(e.out.Waiting, fmt.Sprintf("shard %d: waiting for another replica to catch up", s.ID))
 			return
 		}
 	}
 	e.begun++
-	e.do(&metafsm.SetReplicaRole{Shard: s.ID, ReplicaID: r.ReplicaID, Role: metafsm.Leaving}, fmt.Sprintf("shard %d: the replica on broker %d leaves", s.ID, e.node))
+	e.do(&metafsm.SetReplicaRole{Shard: s.ID, ReplicaID: r.ReplicaID, Role: metafsm.Leaving}, fmt.Sprintf("shard %d: remove the replica on %s", s.ID, e.broker(e.node)))
 }
 
 func (e *evacuation) do(c metafsm.Command, step string) {

@@ -85,7 +85,7 @@ func TestCordonedNodesGetNothing(t *testing.T) {
 		require.False(t, member)
 	}
 	_, err := NewPlanner(r.m.Image(), Params{}).Topic(Request{Manual: [][]int32{{1, 2, 3}}})
-	require.ErrorContains(t, err, "names broker 2, which is drained")
+	require.ErrorContains(t, err, "lists broker 2, which is drained")
 	r.must(&metafsm.RegisterBroker{Name: "n2", BootEpoch: 2, MaxLevel: metafsm.MaxLevel})
 	require.True(t, r.m.Image().Broker(2).Cordoned, "also over a restart")
 	require.Empty(t, MissingReplicas(r.m.Image()))

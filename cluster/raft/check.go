@@ -81,7 +81,7 @@ func checkMessage(m *pb.Message, forwarded func(shardID uint64) bool) error {
 		return checkEntries(m, 0, 0)
 	case pb.LeaderTransfer:
 		if m.Hint == 0 {
-			return fmt.Errorf("%w: leader transfer to nobody", ErrViolation)
+			return fmt.Errorf("%w: leader transfer without a target", ErrViolation)
 		}
 	default:
 	}
@@ -92,7 +92,7 @@ func checkMessage(m *pb.Message, forwarded func(shardID uint64) bool) error {
 // an index beyond its log with term 0 for a match and leave a gap.
 func checkReplicate(m *pb.Message) error {
 	if (m.LogIndex == 0) != (m.LogTerm == 0) {
-		return fmt.Errorf("%w: Replicate behind index %d of term %d", ErrViolation, m.LogIndex, m.LogTerm)
+		return fmt.Errorf("%w: Replicate after index %d of term %d", ErrViolation, m.LogIndex, m.LogTerm)
 	}
 	return checkEntries(m, max(m.LogTerm, 1), m.Term)
 }
@@ -103,7 +103,7 @@ func checkEntries(m *pb.Message, low, high uint64) error {
 	for i := range m.Entries {
 		e := &m.Entries[i]
 		if e.Term < low || e.Term > high {
-			return fmt.Errorf("%w: %s at term %d has an entry of term %d behind term %d",
+			return fmt.Errorf("%w: %s at term %d has an entry of term %d after term %d",
 				ErrViolation, m.Type, m.Term, e.Term, low)
 		}
 		low = e.Term

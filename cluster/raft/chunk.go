@@ -213,15 +213,15 @@ func (c *chunk) checkMembers() error {
 	}
 	for id := range m.NonVotings {
 		if _, twice := m.Addresses[id]; twice {
-			return fmt.Errorf("member %d twice", id)
+			return fmt.Errorf("duplicate member %d", id)
 		}
 	}
 	_, voter := m.Addresses[c.to]
 	if _, ok := m.NonVotings[c.to]; !ok && !voter {
-		return fmt.Errorf("replica %d is no member", c.to)
+		return fmt.Errorf("replica %d is not a member", c.to)
 	}
 	if _, ok := m.Addresses[c.from]; !ok {
-		return fmt.Errorf("sender %d is no voter", c.from)
+		return fmt.Errorf("sender %d is not a voter", c.from)
 	}
 	return nil
 }
@@ -241,7 +241,7 @@ func chunkOf(p *pb.Chunk, stream uint64) (*chunk, error) {
 		c.members = p.Membership
 	}
 	if p.HasFileInfo || p.Witness || p.Filepath != chunkFile(p.Index) || p.FileChunkId != p.ChunkId || len(p.Membership.Witnesses) > 0 {
-		return nil, fmt.Errorf("raft: chunk %d of shard %d is not one of a stream", p.ChunkId, p.ShardID)
+		return nil, fmt.Errorf("raft: chunk %d of shard %d is not part of a stream", p.ChunkId, p.ShardID)
 	}
 	return c, c.check()
 }

@@ -172,7 +172,7 @@ func splitFrame(frame []byte, deployment uint64) (version byte, body []byte, err
 		return 0, nil, fmt.Errorf("%w: %d bytes, no header of a known version", errFrame, len(frame))
 	}
 	if id := binary.BigEndian.Uint64(frame[1:]); id != deployment {
-		return 0, nil, fmt.Errorf("raft: frame of deployment %d, this is %d", id, deployment)
+		return 0, nil, fmt.Errorf("raft: frame has deployment id %d, this node has %d", id, deployment)
 	}
 	return frame[0], frame[frameHeaderBytes:], nil
 }

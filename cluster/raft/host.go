@@ -78,7 +78,7 @@ func Open(opts Options) (*Host, error) {
 	h.watchSaves()
 	nh, err := dragonboat.NewNodeHost(h.config())
 	if nh == nil && err == nil { // it has swallowed a panic of its own
-		err = errors.New("it cannot be opened, the log says why")
+		err = errors.New("cannot be opened; see the preceding log messages for the cause")
 	}
 	if err != nil {
 		h.cancel()

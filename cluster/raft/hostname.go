@@ -38,10 +38,10 @@ func adoptHostname(fsys vfs.FS, dir string) error {
 		return err
 	}
 	if len(raw) < 8 {
-		return fmt.Errorf("%s: %d bytes are too few", path, len(raw))
+		return fmt.Errorf("%s: file of %d bytes is too short", path, len(raw))
 	}
 	if sum := md5.Sum(raw[8:]); !bytes.Equal(sum[8:], raw[:8]) { //nolint:gosec // see import
-		return fmt.Errorf("%s: checksum differs", path)
+		return fmt.Errorf("%s: checksum mismatch", path)
 	}
 	var status raftpb.RaftDataStatus
 	if err := status.Unmarshal(raw[8:]); err != nil {

@@ -18,12 +18,12 @@ var (
 	// is not. Nothing was changed.
 	ErrNotLeader = errors.New("raft: this node does not lead the shard")
 	// ErrNoShard is returned when no replica of the shard runs here.
-	ErrNoShard = errors.New("raft: no replica of the shard runs here")
+	ErrNoShard = errors.New("raft: no replica of the shard is running on this node")
 	// ErrRefused is returned for a change that the members' present state does
 	// not allow, or that another change has overtaken. Nothing was changed.
-	ErrRefused = errors.New("raft: membership change was refused")
+	ErrRefused = errors.New("raft: membership change was rejected")
 	// ErrRunning is returned by RemoveData for a replica that runs.
-	ErrRunning = errors.New("raft: replica still runs")
+	ErrRunning = errors.New("raft: replica is still running")
 )
 
 // Members are a shard's replicas.
@@ -54,7 +54,7 @@ func (h *Host) Membership(ctx context.Context, shardID uint64) (Members, error) 
 // [ErrUnknownOutcome] means that it may or may not happen yet.
 func (h *Host) AddNonVoting(ctx context.Context, shardID, replicaID uint64, node string) error {
 	if !validName(node) {
-		return fmt.Errorf("%w: %q is no node name", ErrRefused, node)
+		return fmt.Errorf("%w: %q is not a valid node name", ErrRefused, node)
 	}
 	return h.change(ctx, shardID, func(m Members, timeout time.Duration) (*dragonboat.RequestState, error) {
 		if m.NonVoters[replicaID] == node || m.Voters[replicaID] == node {
@@ -73,7 +73,7 @@ func (h *Host) Promote(ctx context.Context, shardID, replicaID uint64) error {
 		}
 		node, ok := m.NonVoters[replicaID]
 		if !ok {
-			return nil, fmt.Errorf("%w: replica %d is no member of shard %d", ErrRefused, replicaID, shardID)
+			return nil, fmt.Errorf("%w: replica %d is not a member of shard %d", ErrRefused, replicaID, shardID)
 		}
 		return h.nh.RequestAddReplica(shardID, replicaID, node, m.ChangeID, timeout)
 	})
@@ -277,14 +277,14 @@ func (c *ShardConfig) validate(self string, known bool) error {
 	case known || c.Join:
 		return nil
 	case c.NonVoting:
-		return errors.New("raft: an initial member votes")
+		return errors.New("raft: an initial member must be a voter")
 	case c.Members[c.ReplicaID] != self:
 		return fmt.Errorf("raft: replica %d is not among the initial members of shard %d as %s", c.ReplicaID, c.ShardID, self)
 	}
 	seen := make(map[string]uint64, len(c.Members))
 	for id, node := range c.Members {
 		if other, twice := seen[node]; twice || id == 0 || !validName(node) {
-			return fmt.Errorf("raft: initial member %d of shard %d at %q (beside %d)", id, c.ShardID, node, other)
+			return fmt.Errorf("raft: initial member %d of shard %d has the invalid id or node %q, or shares the node with member %d", id, c.ShardID, node, other)
 		}
 		seen[node] = id
 	}

@@ -244,7 +244,7 @@ func TestPeerMaySpeakOnlyForItself(t *testing.T) {
 	f := encodeAll(t, pbHeartbeat(3, 1, before.Term+5))
 	err := h.Receive("n2", join(f[0]))
 	require.ErrorIs(t, err, ErrViolation)
-	require.ErrorContains(t, err, "lives at n3")
+	require.ErrorContains(t, err, "is on node n3")
 	require.Equal(t, before, h.Leader(testShard, 1))
 	require.Error(t, h.Receive("n2", []byte("rubbish")))
 	require.NoError(t, h.Receive("n2", join(encodeAll(t, pbHeartbeat(2, 9, 1))[0])), "for a replica that is not here")

@@ -25,14 +25,14 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	result := func(r string) prometheus.Labels { return prometheus.Labels{"result": r} }
 	return &metrics{
 		leaders: counter("leaders_found_total",
-			"Times that a replica here got to know its shard's leader: after an election, or after it had not heard of the leader for a while.", nil),
-		sentBytes:     counter("snapshot_sent_bytes_total", "Bytes of snapshots handed to the links.", nil),
-		receivedBytes: counter("snapshot_received_bytes_total", "Bytes of snapshots written to disk.", nil),
+			"Times that a local replica learned its shard's leader, after an election or after losing contact with the leader.", nil),
+		sentBytes:     counter("snapshot_sent_bytes_total", "Snapshot bytes queued for sending to other nodes.", nil),
+		receivedBytes: counter("snapshot_received_bytes_total", "Received snapshot bytes written to disk.", nil),
 		sent:          counter("snapshots_sent_total", "Snapshots sent to other nodes.", result("ok")),
 		sendFailed:    counter("snapshots_sent_total", "Snapshots sent to other nodes.", result("failed")),
 		received:      counter("snapshots_received_total", "Snapshots received from other nodes.", result("ok")),
 		receiveFailed: counter("snapshots_received_total", "Snapshots received from other nodes.", result("failed")),
-		compactions:   counter("log_compactions_total", "Times that a shard's log was let go below its checkpoint.", nil),
-		compactsHeld:  counter("log_compactions_held_total", "Times that a shard's log was kept for replicas that are behind.", nil),
+		compactions:   counter("log_compactions_total", "Times that a shard's Raft log was compacted up to its checkpoint.", nil),
+		compactsHeld:  counter("log_compactions_held_total", "Times that compaction of a shard's Raft log was deferred for lagging replicas.", nil),
 	}
 }

@@ -154,7 +154,7 @@ func (o *Options) Validate() error {
 	case o.FS == nil:
 		return errors.New("raft: no file system")
 	case !validName(o.NodeName):
-		return fmt.Errorf("raft: %q is no node name: it must be lower case and not empty", o.NodeName)
+		return fmt.Errorf("raft: invalid node name %q: it must be lower case and not empty", o.NodeName)
 	case o.DeploymentID == 0:
 		return errors.New("raft: deployment id is 0")
 	case o.Log == nil:
@@ -162,11 +162,11 @@ func (o *Options) Validate() error {
 	case o.OnLeader == nil:
 		return errors.New("raft: no leader listener")
 	case o.SnapshotBytesPerSecond < 0 || o.RetainBytes < 0 || o.RetainMaxBytes < o.RetainBytes:
-		return errors.New("raft: limits of snapshots and of the log that is kept must be positive, the largest one last")
+		return errors.New("raft: snapshot and log retention limits must be positive and in ascending order")
 	case o.Tick < time.Millisecond:
 		return fmt.Errorf("raft: tick %v is under 1 ms", o.Tick)
 	case o.ElectionTicks <= 2*o.HeartbeatTicks || o.ElectionTicks > 500:
-		return fmt.Errorf("raft: %d election ticks with %d heartbeat ticks: more than twice as many are needed, 500 at most",
+		return fmt.Errorf("raft: %d election ticks must be more than twice the %d heartbeat ticks, and at most 500",
 			o.ElectionTicks, o.HeartbeatTicks)
 	}
 	return nil

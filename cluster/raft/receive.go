@@ -73,7 +73,7 @@ func (h *Host) receiveMessages(peer string, body []byte, now time.Time) (err err
 			continue // not here, or not any more
 		}
 		if !s.from(m.From, peer) {
-			return fmt.Errorf("from %s: %w: replica %d of shard %d lives at %s",
+			return fmt.Errorf("from %s: %w: replica %d of shard %d is on node %s",
 				peer, ErrViolation, m.From, m.ShardID, s.home(m.From))
 		}
 		if h.note(s, m, now) {
@@ -136,7 +136,7 @@ func (h *Host) holds(s *shard, m *pb.Message) bool {
 	}
 	if s.damaged.CompareAndSwap(false, true) {
 		h.opts.Logger.Error().Uint64("shard", m.ShardID).Uint64("replica", m.To).Uint64("log_ends", last).
-			Uint64("acknowledged", m.Commit).Msg("this replica has lost entries it had acknowledged; it is cut off and must be replaced")
+			Uint64("acknowledged", m.Commit).Msg("replica has lost acknowledged entries; it is isolated and must be replaced")
 		h.opts.OnForgotten(m.ShardID)
 	}
 	return false

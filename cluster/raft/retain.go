@@ -65,7 +65,7 @@ func (h *Host) Compact(ctx context.Context, shardID, index uint64, pressed bool)
 			return nil
 		case full != nil:
 			unrequest()
-			return fmt.Errorf("record that the log of shard %d is cut: %w", shardID, *full)
+			return fmt.Errorf("record the log compaction of shard %d: %w", shardID, *full)
 		case r.Rejected():
 			unrequest()
 			return h.cutQuiet(s, shardID, target)

@@ -103,7 +103,7 @@ func (s *onDisk) Update(entries []sm.Entry) ([]sm.Entry, error) {
 // Lookup is not used: readers take the published views of the layer above.
 func (s *onDisk) Lookup(any) (any, error) { return nil, errNoLookup }
 
-var errNoLookup = errors.New("raft: state machines publish views, they are not looked up")
+var errNoLookup = errors.New("raft: Lookup is not supported; state machines publish views")
 
 func (s *onDisk) Sync() error { return s.inner.Sync() }
 

@@ -47,7 +47,7 @@ func (h *Host) receiveChunk(peer string, body []byte) error {
 		return nil // not here, or not any more
 	}
 	if !s.from(c.from, peer) {
-		return fmt.Errorf("from %s: %w: replica %d of shard %d lives at %s", peer, ErrViolation, c.from, c.shard, s.home(c.from))
+		return fmt.Errorf("from %s: %w: replica %d of shard %d is on node %s", peer, ErrViolation, c.from, c.shard, s.home(c.from))
 	}
 	if !c.first() {
 		h.streams.add(key, c)
@@ -57,7 +57,7 @@ func (h *Host) receiveChunk(peer string, body []byte) error {
 		return fmt.Errorf("from %s: %w", peer, err)
 	}
 	if reason := h.unfit(s, c); reason != "" {
-		h.opts.Logger.Warn().Str("peer", peer).Uint64("shard", c.shard).Str("reason", reason).Msg("snapshot refused")
+		h.opts.Logger.Warn().Str("peer", peer).Uint64("shard", c.shard).Str("reason", reason).Msg("snapshot rejected")
 		h.streams.refuse(key)
 		return nil
 	}
@@ -68,10 +68,10 @@ func (h *Host) receiveChunk(peer string, body []byte) error {
 // unfit tells why a snapshot is not taken now.
 func (h *Host) unfit(s *shard, c *chunk) string {
 	if leader, _ := s.view(); leader.LeaderID != 0 && leader.LeaderID != c.from {
-		return "its sender does not lead any more" // Raft would believe that it does
+		return "the sender is no longer the leader" // Raft would believe that it does
 	}
 	if h.opts.DiskFull() {
-		return "the disk is full, or nearly so"
+		return "the disk is full or nearly full"
 	}
 	return ""
 }
@@ -79,12 +79,12 @@ func (h *Host) unfit(s *shard, c *chunk) string {
 // checkMembers refuses a membership over which Dragonboat would panic.
 func (s *shard) checkMembers(c *chunk) error {
 	if _, non := c.members.NonVotings[c.to]; non && !s.nonVoting {
-		return fmt.Errorf("%w: snapshot says that voter %d of shard %d does not vote", ErrViolation, c.to, c.shard)
+		return fmt.Errorf("%w: snapshot lists voter %d of shard %d as non-voting", ErrViolation, c.to, c.shard)
 	}
 	for _, list := range [...]map[uint64]string{c.members.Addresses, c.members.NonVotings} {
 		for id, node := range list {
 			if id != s.replicaID && !s.from(id, node) {
-				return fmt.Errorf("%w: snapshot says that replica %d of shard %d lives at %s, not %s",
+				return fmt.Errorf("%w: snapshot places replica %d of shard %d on node %s, not %s",
 					ErrViolation, id, c.shard, node, s.home(id))
 			}
 		}
@@ -167,7 +167,7 @@ func (s *streams) refuse(key incomingKey) {
 }
 
 // errGone ends a stream that was abandoned, overtaken, or is not whole.
-var errGone = errors.New("the sender has given it up, or a part of it was lost")
+var errGone = errors.New("the sender aborted the snapshot, or a chunk was lost")
 
 // receive hands a stream's chunks to Dragonboat, after those before it have
 // ended.
@@ -189,7 +189,7 @@ func (s *streams) receive(h *Host, in *incoming, before []*incoming) {
 			h.transport.forgetChunks(in.head, taken)
 		}
 		s.metrics.receiveFailed.Inc()
-		log.Warn().Err(err).Int64("bytes", in.bytes.Load()).Msg("snapshot was not received whole; what came of it is dropped")
+		log.Warn().Err(err).Int64("bytes", in.bytes.Load()).Msg("snapshot transfer incomplete; discarding the received data")
 		s.refuse(in.key)
 		return
 	}
@@ -256,7 +256,7 @@ func (h *Host) held(shardID uint64) []byte {
 }
 
 // errNotTaken tells that Dragonboat refused a chunk; its log says why.
-var errNotTaken = errors.New("raft: chunk was not taken")
+var errNotTaken = errors.New("raft: snapshot chunk was rejected")
 
 // takeChunk hands a chunk to Dragonboat. A disk that cannot take it makes
 // Dragonboat panic; what was written then is never used.
@@ -267,7 +267,7 @@ func (t *transport) takeChunk(c *chunk) (err error) {
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			t.logger.Error().Interface("panic", p).Bytes("stack", debug.Stack()).Msg("Raft panicked on a snapshot's chunk")
+			t.logger.Error().Interface("panic", p).Bytes("stack", debug.Stack()).Msg("Raft panicked on a snapshot chunk")
 			err = errNotTaken
 		}
 	}()

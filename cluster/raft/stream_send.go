@@ -14,10 +14,10 @@ import (
 
 // Reasons why a stream comes to nothing.
 var (
-	errTooMany      = errors.New("as many snapshots as may be are being sent")
-	errUnreachable  = errors.New("the receiver does not answer")
-	errRefusedThere = errors.New("the receiver refuses it")
-	errLogHeld      = errors.New("it held up the log for too long")
+	errTooMany      = errors.New("too many snapshots are being sent")
+	errUnreachable  = errors.New("the receiver does not respond")
+	errRefusedThere = errors.New("the receiver rejected the snapshot")
+	errLogHeld      = errors.New("the transfer blocked log compaction for too long")
 )
 
 // snapshotConnection sends the chunks of one stream. Dragonboat uses it from
@@ -139,7 +139,7 @@ func (c *snapshotConnection) finish() error {
 		level = zerolog.WarnLevel
 	}
 	c.logger.WithLevel(level).Err(err).Uint64("shard", o.to.shardID).Uint64("replica", o.to.replicaID).Str("peer", c.peer).
-		Int64("bytes", o.bytes.Load()).Dur("took", took).Dur("pause", pause).Msg("snapshot was not sent; Raft will ask again")
+		Int64("bytes", o.bytes.Load()).Dur("took", took).Dur("pause", pause).Msg("sending a snapshot failed; Raft will retry")
 	c.abandon(o)
 	return sleep(c.ctx, pause)
 }

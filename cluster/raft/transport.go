@@ -82,7 +82,7 @@ func (t *transport) GetConnection(_ context.Context, target string) (raftio.ICon
 		return nil, fmt.Errorf("raft: no link to %s: this node has no peers", target)
 	}
 	if !validName(target) {
-		return nil, fmt.Errorf("raft: %q is no node name", target)
+		return nil, fmt.Errorf("raft: %q is not a valid node name", target)
 	}
 	return t.connection(target), nil
 }

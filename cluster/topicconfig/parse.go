@@ -151,7 +151,7 @@ func alterOne(m map[string]string, op Op) error {
 		return nil
 	case OpAppend, OpSubtract:
 		if k.Type != List {
-			return &Error{Key: op.Key, Reason: "append and subtract are for keys of type LIST, this one is " + k.Type.String()}
+			return &Error{Key: op.Key, Reason: "append and subtract apply only to keys of type LIST; this key has type " + k.Type.String()}
 		}
 		current, ok := m[op.Key]
 		if !ok {

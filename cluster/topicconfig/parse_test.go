@@ -49,7 +49,7 @@ func TestTableIsCompleteAndSorted(t *testing.T) {
 		if k.Synonym != "" {
 			require.Contains(t, brokerNames(), k.Synonym)
 		}
-		require.Equal(t, k.Honoured == NoEffect, strings.HasPrefix(k.Doc, "Without effect: "), k.Name)
+		require.Equal(t, k.Honoured == NoEffect, strings.HasPrefix(k.Doc, "Has no effect: "), k.Name)
 	}
 	_, ok := Lookup("no.such.key")
 	require.False(t, ok)

@@ -33,7 +33,7 @@ func throttled(_ *Config, value string) error {
 	list := splitList(value)
 	for _, s := range list {
 		if _, _, ok := replicaOf(s); !ok && s != "" && (s != allReplicas || len(list) > 1) {
-			return errors.New("it must be * or a list of replicas, each as PARTITION:BROKER")
+			return errors.New("the value must be * or a list of PARTITION:BROKER pairs")
 		}
 	}
 	return nil

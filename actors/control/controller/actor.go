@@ -143,9 +143,9 @@ func (a *Actor) proposed(ctx *runtime.Context, m proposed) {
 	a.busy = false
 	switch {
 	case m.reply.Err != nil:
-		ctx.Logger().Info().Err(m.reply.Err).Str("change", m.what).Msg("the cluster's metadata could not be changed yet")
+		ctx.Logger().Info().Err(m.reply.Err).Str("change", m.what).Msg("metadata change failed; retrying")
 	case m.reply.Result.Code != 0 && !m.reply.Result.Stale:
-		ctx.Logger().Warn().Str("change", m.what).Str("reason", m.reply.Result.Message).Msg("a change of the cluster's metadata was refused")
+		ctx.Logger().Warn().Str("change", m.what).Str("reason", m.reply.Result.Message).Msg("metadata change rejected")
 	case m.reply.Result.Code == 0:
 		ctx.Logger().Info().Msg(m.what)
 		return // look at once for more
@@ -162,13 +162,13 @@ func (a *Actor) next(now time.Time) (metafsm.Command, string) {
 		return func(b *metafsm.Broker) bool { return now.Sub(a.awaySince(b)) >= limit }
 	}
 	if cmd := placement.ReplaceVoter(a.image, away(a.opts.ReplaceAfter)); cmd != nil {
-		return cmd, "a voter of the metadata is away for too long and leaves"
+		return cmd, "removing a metadata voter that has been unreachable for too long"
 	}
 	if cmd := placement.ReplaceIdle(a.image, away(a.opts.ReplaceIdleAfter)); cmd != nil {
-		return cmd, "a replica without data on a node that is away gets a successor elsewhere"
+		return cmd, "replacing an empty replica on an unreachable node"
 	}
 	if cmd, ok := a.surplus.due(placement.Surplus(a.image), now, surplusAfter); ok {
-		return &cmd, "a successor leaves that nobody needs"
+		return &cmd, "removing a replacement replica that is no longer needed"
 	}
 	if cmd, what := a.grow(); cmd != nil {
 		return cmd, what
@@ -179,7 +179,7 @@ func (a *Actor) next(now time.Time) (metafsm.Command, string) {
 // retire returns the retirement of a shard that nobody needs any more.
 func (a *Actor) retire(now time.Time) (metafsm.Command, string) {
 	if id, ok := a.spare.due(placement.SpareShards(a.image), now, a.opts.RetireAfter); ok {
-		return &metafsm.RetireShard{Shard: id}, fmt.Sprintf("shard %d carries nothing any more and was retired", id)
+		return &metafsm.RetireShard{Shard: id}, fmt.Sprintf("retired empty shard %d", id)
 	}
 	return nil, ""
 }
@@ -212,9 +212,9 @@ func (a *Actor) fence(now time.Time) (cmd metafsm.Command, what string) {
 		p := a.peers[b.Name]
 		switch {
 		case !p.up && !b.Fenced && b.Name != a.opts.Self && now.Sub(a.awaySince(b)) >= a.opts.FenceAfter:
-			return &metafsm.FenceBroker{ID: b.ID, BootEpoch: b.BootEpoch, Fenced: true}, "broker " + b.Name + " is away and was fenced"
+			return &metafsm.FenceBroker{ID: b.ID, BootEpoch: b.BootEpoch, Fenced: true}, "fenced unreachable broker " + b.Name
 		case p.up && b.Fenced && p.boot == b.BootEpoch:
-			return &metafsm.FenceBroker{ID: b.ID, BootEpoch: b.BootEpoch}, "broker " + b.Name + " is back"
+			return &metafsm.FenceBroker{ID: b.ID, BootEpoch: b.BootEpoch}, "unfenced broker " + b.Name
 		}
 	}
 	return nil, ""

@@ -264,8 +264,8 @@ func (a *Actor) promised(ctx *runtime.Context, m promised) {
 	}
 	a.missing--
 	if m.err != nil {
-		ctx.Logger().Info().Err(m.err).Str("peer", m.peer).Msg("a node does not take part in forming the cluster")
-		a.reason = fmt.Sprintf("node %s did not agree: %v", m.peer, m.err)
+		ctx.Logger().Info().Err(m.err).Str("peer", m.peer).Msg("peer did not accept the bootstrap plan")
+		a.reason = fmt.Sprintf("node %s did not accept the bootstrap plan: %v", m.peer, m.err)
 		a.round++ // the plan is given up; later answers do not count
 		a.missing, a.promise = 0, nil
 		a.pause()
@@ -292,10 +292,10 @@ func (a *Actor) membership(plan *Plan) Membership {
 func Stillborn(founders, elsewhere int) bool { return founders-elsewhere <= founders/2 }
 
 var (
-	errMember = errors.New("it is a member of a cluster")
-	errOther  = errors.New("it has agreed to another plan")
-	errFormed = errors.New("it joins an existing cluster")
-	errForged = errors.New("the plan does not name it")
+	errMember = errors.New("the node is already a member of a cluster")
+	errOther  = errors.New("the node has accepted another bootstrap plan")
+	errFormed = errors.New("the node is joining an existing cluster")
+	errForged = errors.New("the bootstrap plan does not include the node")
 )
 
 // promiseTo answers a plan. A promise to the same node is renewed: that node
@@ -402,11 +402,11 @@ func (a *Actor) join(formed []string) {
 func (a *Actor) joined(ctx *runtime.Context, m joined) {
 	a.joining = false
 	if refusal, ok := errors.AsType[*Refusal](m.err); ok {
-		a.opts.Refused(fmt.Errorf("node %s does not let this node into the cluster: %w", m.peer, refusal))
+		a.opts.Refused(fmt.Errorf("node %s rejected this node's request to join the cluster: %w", m.peer, refusal))
 	}
 	if m.err != nil {
-		ctx.Logger().Warn().Err(m.err).Str("peer", m.peer).Msg("could not join the cluster yet")
-		a.reason = fmt.Sprintf("node %s did not let this node in: %v", m.peer, m.err)
+		ctx.Logger().Warn().Err(m.err).Str("peer", m.peer).Msg("joining the cluster failed; retrying")
+		a.reason = fmt.Sprintf("joining through node %s failed: %v", m.peer, m.err)
 		a.doubt()
 		a.pause()
 		return

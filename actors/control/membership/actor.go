@@ -316,7 +316,7 @@ func (a *Actor) done(ctx *runtime.Context, m jobDone) {
 	a.busy = false
 	switch {
 	case m.err != nil && !errors.Is(m.err, context.Canceled):
-		ctx.Logger().Info().Err(m.err).Uint64("shard", m.shard).Stringer("step", m.did.kind).Msg("membership could not be changed yet")
+		ctx.Logger().Info().Err(m.err).Uint64("shard", m.shard).Stringer("step", m.did.kind).Msg("membership change failed; retrying")
 	case m.err == nil && m.did.kind == nothing:
 		delete(a.unseen, m.shard) // what is left shows in the metadata
 	case m.err == nil:
@@ -366,7 +366,7 @@ func (a *Actor) giveOne(ctx context.Context, id uint64, f *facts) error {
 	return a.opts.Raft.TransferLeadership(ctx, id, to)
 }
 
-var errNoSuccessor = errors.New("no other voter is level")
+var errNoSuccessor = errors.New("no other voter is caught up")
 
 func (a *Actor) gaveAway() {
 	if a.giveAway != nil {

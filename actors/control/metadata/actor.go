@@ -229,7 +229,7 @@ func (a *Actor) Drained(ctx *runtime.Context) {
 			return // the sweep tries again
 		}
 		if err != nil { // it never will be: those behind it must not wait
-			ctx.Logger().Warn().Err(err).Msg("metadata proposal refused")
+			ctx.Logger().Warn().Err(err).Msg("metadata proposal rejected")
 			a.flights = slices.Delete(a.flights, i, i+1)
 			i--
 			f.p.answer(Reply{Err: f.unresolved(err)})

@@ -130,11 +130,11 @@ func (a *actor) seen(ctx *runtime.Context, seq uint64, m gossip.Member) {
 	case n.State != Remembered && m.BootEpoch < n.BootEpoch:
 		n.seq = seq
 		a.d.log.Warn().Str("peer", m.Name).Str("addr", m.Addr).Uint64("boot_epoch", m.BootEpoch).
-			Uint64("known", n.BootEpoch).Msg("news of an older life of a node is ignored")
+			Uint64("known", n.BootEpoch).Msg("ignoring gossip about an earlier boot epoch of a node")
 		return
 	}
 	if !known || n.State != Alive || n.BootEpoch != m.BootEpoch {
-		a.d.log.Info().Str("peer", m.Name).Str("addr", m.Addr).Uint64("boot_epoch", m.BootEpoch).Msg("node is there")
+		a.d.log.Info().Str("peer", m.Name).Str("addr", m.Addr).Uint64("boot_epoch", m.BootEpoch).Msg("node discovered")
 	}
 	*n = node{Entry: Entry{Node: m.Node, GossipAddr: m.Addr, State: Alive, LastSeen: ctx.Now()}, seq: seq}
 	a.changed()
@@ -155,7 +155,7 @@ func (a *actor) gone(ctx *runtime.Context, m *NodeGone) {
 		return
 	}
 	*n = node{Entry: a.entryOf(ctx, m), seq: m.Seq, foreign: m.Foreign}
-	a.d.log.Info().Str("peer", n.Name).Stringer("state", n.State).Bool("foreign", m.Foreign).Msg("node is gone")
+	a.d.log.Info().Str("peer", n.Name).Stringer("state", n.State).Bool("foreign", m.Foreign).Msg("node left or is unreachable")
 	a.changed()
 }
 
@@ -185,7 +185,7 @@ func (a *actor) setIdentity(m *setIdentity) {
 // tell lets gossip spread the new facts.
 func (a *actor) tell() {
 	if err := a.d.gossip.Update(a.self); err != nil {
-		a.d.log.Error().Err(err).Msg("changed facts of this node are not told")
+		a.d.log.Error().Err(err).Msg("gossiping this node's updated attributes failed")
 	}
 	a.changed()
 }
@@ -299,6 +299,6 @@ func (a *actor) saved(m *saveDone) {
 		return
 	}
 	a.d.metrics.unsaved.Inc()
-	a.d.log.Warn().Err(m.err).Str("path", a.d.opts.Path).Msg("peers are not remembered")
+	a.d.log.Warn().Err(m.err).Str("path", a.d.opts.Path).Msg("writing the peers file failed")
 	a.save.Reset(saveRetry)
 }

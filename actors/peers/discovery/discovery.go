@@ -53,7 +53,7 @@ func New(opts Options) *Discovery {
 	if opts.Path != "" {
 		peers, err := loadPeers(opts.FS, opts.Path)
 		if err != nil {
-			d.log.Warn().Err(err).Str("path", opts.Path).Msg("remembered peers are lost, the addresses to join will do")
+			d.log.Warn().Err(err).Str("path", opts.Path).Msg("cannot read the peers file; using only the --join addresses")
 		}
 		for _, p := range peers {
 			if p.Name != opts.Self.Name && !foreign(opts.Self.ClusterID, p.ClusterID) {
@@ -166,7 +166,7 @@ func (d *Discovery) Close(ctx context.Context) error {
 	}
 	err := savePeers(d.opts.FS, d.opts.Path, worthSaving(d.View().Nodes))
 	if err != nil && !vfs.IsFull(err) { // there are older ones
-		return fmt.Errorf("remember peers: %w", err)
+		return fmt.Errorf("write the peers file: %w", err)
 	}
 	return nil
 }
@@ -194,7 +194,7 @@ func (d *Discovery) end(err error) {
 
 // conflictError is the sentence for a name that is taken.
 func conflictError(c *gossip.Conflict) error {
-	return fmt.Errorf("%w: a live node at %s is called %s, and so is this one at %s",
+	return fmt.Errorf("%w: a live node at %s is named %s, as is this node at %s",
 		gossip.ErrNameTaken, c.Theirs, c.Name, c.Ours)
 }
 

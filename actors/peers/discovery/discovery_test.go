@@ -130,7 +130,7 @@ func TestSeedsAreTriedWithBackoff(t *testing.T) {
 		require.ElementsMatch(t, []string{"a:1", "b:1"}, r.joins[i].addrs, "not ourselves")
 	}
 	require.Less(t, r.joins[1].at, time.Second)
-	require.Equal(t, 4, strings.Count(r.log.String(), "cannot join"), "two addresses, twice in two minutes")
+	require.Equal(t, 4, strings.Count(r.log.String(), "gossip join failed"), "two addresses, twice in two minutes")
 	require.Equal(t, float64(2*len(r.joins)), counter(t, r.reg, "chronik_discovery_joins_failed_total"))
 }
 
@@ -346,10 +346,10 @@ func TestDamagedPeersFileIsAWarning(t *testing.T) {
 	disk := vfs.NewFault(mem)
 	rule := disk.Inject(vfs.Rule{Ops: vfs.OpSync, Err: errors.New("no space")})
 	r := newRig(t, func(_ *rig, o *discovery.Options) { o.FS = disk })
-	require.Contains(t, r.log.String(), "remembered peers are lost")
+	require.Contains(t, r.log.String(), "cannot read the peers file")
 	r.see(member("a", 1))
 	r.run(10 * time.Second)
-	require.Contains(t, r.log.String(), "peers are not remembered")
+	require.Contains(t, r.log.String(), "writing the peers file failed")
 	require.Equal(t, 1.0, counter(t, r.reg, "chronik_discovery_save_errors_total"))
 	rule.Remove()
 	r.run(time.Minute)

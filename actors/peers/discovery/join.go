@@ -136,7 +136,7 @@ func (a *actor) complain(now time.Time, addr string, err error) {
 	if addr != "" {
 		e = e.Str("addr", addr)
 	}
-	e.Msg("cannot join, trying again")
+	e.Msg("gossip join failed; retrying")
 }
 
 // armJoin plans the next join.

@@ -15,19 +15,19 @@ type metrics struct {
 func newMetrics(reg prometheus.Registerer) *metrics {
 	m := &metrics{
 		nodes: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "chronik_discovery_nodes", Help: "Nodes this node knows, itself included, by state.",
+			Name: "chronik_discovery_nodes", Help: "Nodes known through gossip, including this node, by state.",
 		}, []string{"state"}),
 		joins: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "chronik_discovery_joins_total", Help: "Joins that reached at least one address.",
+			Name: "chronik_discovery_joins_total", Help: "Gossip join attempts that reached at least one address.",
 		}),
 		failed: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "chronik_discovery_joins_failed_total", Help: "Addresses that could not be joined, each time one is tried.",
+			Name: "chronik_discovery_joins_failed_total", Help: "Failed gossip join attempts, counted per address.",
 		}),
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "chronik_discovery_refused_total", Help: "Reports of nodes that were kept out of the cluster.",
+			Name: "chronik_discovery_refused_total", Help: "Reports of nodes that were rejected from the cluster.",
 		}),
 		unsaved: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "chronik_discovery_save_errors_total", Help: "Writes of the peers file that failed.",
+			Name: "chronik_discovery_save_errors_total", Help: "Failed writes of the peers file.",
 		}),
 	}
 	for s := range states {

@@ -38,7 +38,7 @@ const (
 var (
 	peersMagic = [4]byte{'C', 'P', 'R', 'S'}
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-	errDamaged = errors.New("damaged peers file")
+	errDamaged = errors.New("corrupt peers file")
 )
 
 // encodePeers skips what cannot be encoded: a peer with odd addresses is not
@@ -74,11 +74,11 @@ func decodePeers(b []byte) ([]Entry, error) {
 	case len(b) < peersHeader || [4]byte(b) != peersMagic:
 		return nil, fmt.Errorf("%w: no header", errDamaged)
 	case b[4] != peersFormat:
-		return nil, fmt.Errorf("%w: format %d is not known", errDamaged, b[4])
+		return nil, fmt.Errorf("%w: unknown format %d", errDamaged, b[4])
 	case int(binary.BigEndian.Uint32(b[8:])) != len(b)-peersHeader:
-		return nil, fmt.Errorf("%w: length", errDamaged)
+		return nil, fmt.Errorf("%w: wrong length", errDamaged)
 	case binary.BigEndian.Uint32(b[12:]) != peersCRC(b):
-		return nil, fmt.Errorf("%w: checksum", errDamaged)
+		return nil, fmt.Errorf("%w: checksum mismatch", errDamaged)
 	}
 	var out []Entry
 	for b = b[peersHeader:]; len(b) > 0; {

@@ -33,7 +33,7 @@ func (b *Book) Issue(links, gossip string, gift []byte, now time.Time, life time
 	defer b.mu.Unlock()
 	maps.DeleteFunc(b.open, func(_ link.Ticket, i invitation) bool { return now.After(i.end) })
 	if len(b.open) >= openMax {
-		return nil, fmt.Errorf("this node has %d invitations that nobody has used: wait until some are over", openMax)
+		return nil, fmt.Errorf("this node already has %d unused invitations; wait until some expire", openMax)
 	}
 	if b.open == nil {
 		b.open = make(map[link.Ticket]invitation)

@@ -37,7 +37,7 @@ func TestTokensAreGoodOnce(t *testing.T) {
 		issue()
 	}
 	_, err = b.Issue("a:1", "b:2", nil, now, time.Hour)
-	require.ErrorContains(t, err, "nobody has used")
+	require.ErrorContains(t, err, "unused invitations")
 	now = now.Add(2 * time.Hour)
 	issue()
 }

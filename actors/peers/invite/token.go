@@ -38,7 +38,7 @@ func (t *Token) Text() string {
 }
 
 // errNoToken does not quote what it is about, which may be a secret all the same.
-var errNoToken = errors.New("this is not the whole token that 'chronik secure invite' has printed")
+var errNoToken = errors.New("invalid or incomplete token; copy the whole output of 'chronik secure invite'")
 
 // Parse reads what [Token.Text] returns, also if a terminal has broken it into lines.
 func Parse(text string) (*Token, error) {
@@ -56,14 +56,14 @@ func Parse(text string) (*Token, error) {
 }
 
 // ErrUnknown is why a token is of no use.
-var ErrUnknown = errors.New("the invitation is over or was used, or the node that made it has started again since: " +
-	"get another one with 'chronik secure invite'")
+var ErrUnknown = errors.New("the invitation has expired or was already used, or the node that issued it has restarted: " +
+	"create a new one with 'chronik secure invite'")
 
 // Redeem asks the member for what the token stands for. That works once.
 func (t *Token) Redeem(ctx context.Context) ([]byte, error) {
 	sealed, err := link.Visit(ctx, t.Links, t.name())
 	if err != nil {
-		return nil, fmt.Errorf("the node that has made the invitation does not answer at %s: %w", t.Links, err)
+		return nil, fmt.Errorf("the node that issued the invitation does not respond at %s: %w", t.Links, err)
 	}
 	return t.open(sealed)
 }

@@ -243,7 +243,7 @@ func (l *link) failed(ctx *runtime.Context, ll *laneLink, err error) {
 		if refused != nil {
 			level = zerolog.WarnLevel
 		}
-		ctx.Logger().WithLevel(level).Str("peer", l.p.name).Stringer("lane", ll.id).Err(err).Msg("peer is not reachable")
+		ctx.Logger().WithLevel(level).Str("peer", l.p.name).Stringer("lane", ll.id).Err(err).Msg("peer is unreachable")
 	}
 }
 
@@ -288,7 +288,7 @@ func (l *link) broken(ctx *runtime.Context, ll *laneLink, err error) {
 		l.failed(ctx, ll, err)
 		return
 	}
-	ctx.Logger().Info().Str("peer", l.p.name).Err(err).Msg("peer is lost")
+	ctx.Logger().Info().Str("peer", l.p.name).Err(err).Msg("connection to peer lost")
 	l.sentence = err.Error()
 	for i := range l.lanes {
 		l.drop(&l.lanes[i], errPeerLost)

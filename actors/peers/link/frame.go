@@ -122,7 +122,7 @@ func decodeCall(body []byte) (callBody, error) {
 	c := cutter{rest: body}
 	out := callBody{id: c.uint64(), ttl: time.Duration(c.uint32()) * time.Millisecond, method: c.name()}
 	if c.bad || out.method == "" || out.ttl <= 0 {
-		return callBody{}, fmt.Errorf("%w: %d bytes are no call", errFrame, len(body))
+		return callBody{}, fmt.Errorf("%w: malformed call of %d bytes", errFrame, len(body))
 	}
 	out.req = c.rest
 	return out, nil
@@ -139,7 +139,7 @@ func decodeReply(body []byte) (replyBody, error) {
 	c := cutter{rest: body}
 	out := replyBody{id: c.uint64(), status: c.uint8()}
 	if c.bad || out.status > statusBusy {
-		return replyBody{}, fmt.Errorf("%w: %d bytes are no reply", errFrame, len(body))
+		return replyBody{}, fmt.Errorf("%w: malformed reply of %d bytes", errFrame, len(body))
 	}
 	out.body = c.rest
 	return out, nil

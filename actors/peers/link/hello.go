@@ -94,10 +94,10 @@ func readHandshake(r io.Reader) ([]byte, error) {
 		return nil, fmt.Errorf("link: handshake: %w", err)
 	}
 	if string(prefix[:4]) != helloMagic {
-		return nil, fmt.Errorf("%w: this is not a node of a Chronik cluster", errHello)
+		return nil, fmt.Errorf("%w: the peer is not a Chronik node", errHello)
 	}
 	if prefix[4] != helloVersion {
-		return nil, fmt.Errorf("%w: protocol version %d, spoken is %d", errHello, prefix[4], helloVersion)
+		return nil, fmt.Errorf("%w: the peer uses protocol version %d, this node uses %d", errHello, prefix[4], helloVersion)
 	}
 	n := binary.BigEndian.Uint16(prefix[5:])
 	if n > helloBytesMax {
@@ -162,7 +162,7 @@ func decodeHello(body []byte) (hello, error) {
 	h := hello{lane: raft.Lane(c.uint8()), epoch: c.uint64(), generation: c.uint64()}
 	h.name, h.target, h.cluster = c.name(), c.name(), c.name()
 	if c.bad || len(c.rest) > 0 || h.lane >= raft.Lanes || h.name == "" {
-		return hello{}, fmt.Errorf("%w: %d bytes are no hello", errHello, len(body))
+		return hello{}, fmt.Errorf("%w: invalid hello of %d bytes", errHello, len(body))
 	}
 	return h, nil
 }
@@ -173,7 +173,7 @@ func decodeAnswer(body []byte) (answer, error) {
 	a := answer{accepted: accepted == 1, epoch: c.uint64(), name: c.name(), cluster: c.name()}
 	a.sentence = string(c.bytes(int(c.uint16())))
 	if c.bad || len(c.rest) > 0 || accepted > 1 || len(a.sentence) > sentenceBytesMax {
-		return answer{}, fmt.Errorf("%w: %d bytes are no answer", errHello, len(body))
+		return answer{}, fmt.Errorf("%w: invalid response of %d bytes", errHello, len(body))
 	}
 	return a, nil
 }

@@ -62,16 +62,16 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		sentBytes:  counter("sent_bytes_total", "Bytes queued for a peer.", "peer", "lane"),
 		recvFrames: counter("received_frames_total", "Frames received from a peer.", "peer", "lane"),
 		recvBytes:  counter("received_bytes_total", "Bytes received from a peer.", "peer", "lane"),
-		connects:   counter("connects_total", "Connections made to a peer.", "peer", "lane"),
-		drops:      counter("dropped_frames_total", "Frames not sent to a peer.", "peer", "lane", "reason"),
+		connects:   counter("connects_total", "Connections established to a peer.", "peer", "lane"),
+		drops:      counter("dropped_frames_total", "Frames dropped instead of being sent to a peer, by reason.", "peer", "lane", "reason"),
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
-			Namespace: "chronik", Subsystem: "link", Name: "refused_connections_total", Help: "Connections refused in the handshake.",
+			Namespace: "chronik", Subsystem: "link", Name: "refused_connections_total", Help: "Peer connections rejected during the handshake.",
 		}),
 		up: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Namespace: "chronik", Subsystem: "link", Name: "up", Help: "1 while the peer is reachable.",
+			Namespace: "chronik", Subsystem: "link", Name: "up", Help: "1 if the peer is reachable, otherwise 0.",
 		}, []string{"peer"}),
 		rtt: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Namespace: "chronik", Subsystem: "link", Name: "rtt_seconds", Help: "Time from a heartbeat to its answer.",
+			Namespace: "chronik", Subsystem: "link", Name: "rtt_seconds", Help: "Round-trip time of heartbeats to a peer.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 3, 9),
 		}, []string{"peer"}),
 		peers: make(map[string]*peerMetrics),

@@ -173,7 +173,7 @@ func (n *Network) judge(name string, a answer) error {
 	case !a.accepted:
 		return &refusedError{a.sentence}
 	case a.name != name:
-		return &refusedError{fmt.Sprintf("%s was dialed, %s answered", name, a.name)}
+		return &refusedError{fmt.Sprintf("dialed node %s, but node %s answered", name, a.name)}
 	case own != "" && a.cluster != "" && own != a.cluster:
 		return &refusedError{fmt.Sprintf("%s belongs to cluster %s, this node to %s", name, a.cluster, own)}
 	case own == "" || a.cluster == "":
@@ -183,7 +183,7 @@ func (n *Network) judge(name string, a answer) error {
 	defer n.state.mu.Unlock()
 	s := n.seen(name)
 	if a.epoch < s.epoch {
-		return &refusedError{fmt.Sprintf("an older process of %s answered: boot epoch %d, seen is %d", name, a.epoch, s.epoch)}
+		return &refusedError{fmt.Sprintf("an older process of %s answered: boot epoch %d, latest seen is %d", name, a.epoch, s.epoch)}
 	}
 	if a.epoch > s.epoch {
 		*s = seen{epoch: a.epoch}
@@ -208,7 +208,7 @@ func (n *Network) admit(h hello, misnamed error) answer {
 	a := answer{epoch: self.BootEpoch, name: self.Name, cluster: self.ClusterID()}
 	switch {
 	case h.name == self.Name:
-		a.sentence = fmt.Sprintf("%s has dialed itself, or a second node bears this name", h.name)
+		a.sentence = fmt.Sprintf("%s has dialed itself, or a second node has the same name", h.name)
 	case h.target != self.Name:
 		a.sentence = fmt.Sprintf("this is %s, not %s", self.Name, h.target)
 	case misnamed != nil:
@@ -232,11 +232,11 @@ func (n *Network) newest(h hello) string {
 	s := n.seen(h.name)
 	switch {
 	case h.epoch < s.epoch:
-		return fmt.Sprintf("an older process of %s: boot epoch %d, seen is %d", h.name, h.epoch, s.epoch)
+		return fmt.Sprintf("an older process of %s: boot epoch %d, latest seen is %d", h.name, h.epoch, s.epoch)
 	case h.epoch > s.epoch:
 		*s = seen{epoch: h.epoch}
 	case h.generation <= s.gens[h.lane]:
-		return fmt.Sprintf("connection %d of %s comes after connection %d", h.generation, h.name, s.gens[h.lane])
+		return fmt.Sprintf("connection %d of %s is superseded by connection %d", h.generation, h.name, s.gens[h.lane])
 	}
 	s.gens[h.lane] = h.generation
 	return ""
@@ -253,7 +253,7 @@ func (n *Network) refuse(h hello, sentence string) {
 	n.state.refused[h.name] = sentence
 	n.state.mu.Unlock()
 	if !known {
-		n.log.Warn().Str("peer", h.name).Stringer("lane", h.lane).Str("reason", sentence).Msg("connection refused")
+		n.log.Warn().Str("peer", h.name).Stringer("lane", h.lane).Str("reason", sentence).Msg("peer connection rejected")
 	}
 }
 
@@ -303,7 +303,7 @@ func (n *Network) left(b *inbound, err error) {
 	if errors.Is(err, errFrame) || errors.Is(err, raft.ErrViolation) {
 		n.log.Warn().Str("peer", b.peer).Stringer("lane", b.hello.lane).Err(err).Msg("connection closed: protocol violation")
 	} else {
-		n.log.Debug().Str("peer", b.peer).Stringer("lane", b.hello.lane).Err(err).Msg("inbound connection ended")
+		n.log.Debug().Str("peer", b.peer).Stringer("lane", b.hello.lane).Err(err).Msg("inbound connection closed")
 	}
 }
 
@@ -342,6 +342,6 @@ func (n *Network) Close(ctx context.Context) error {
 	case <-done:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("link: connections have not ended: %w", ctx.Err())
+		return fmt.Errorf("link: waiting for connections to close: %w", ctx.Err())
 	}
 }

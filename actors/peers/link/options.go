@@ -187,11 +187,11 @@ func (o *Options) EnsureDefaults() {
 		o.OnPeer = func(string, bool) {}
 	}
 	if o.OnFrame == nil {
-		o.OnFrame = func(string, []byte) error { return errors.New("link: no frames are taken here") }
+		o.OnFrame = func(string, []byte) error { return errors.New("link: no frame handler is configured") }
 	}
 	if o.OnCall == nil {
 		o.OnCall = func(context.Context, string, string, []byte) ([]byte, error) {
-			return nil, errors.New("no calls are taken here")
+			return nil, errors.New("no call handler is configured")
 		}
 	}
 	if o.Faults == nil {
@@ -204,7 +204,7 @@ func (o *Options) Validate() error {
 	t, l := &o.Timing, &o.Limits
 	switch {
 	case o.Self.Name == "" || len(o.Self.Name) > nameBytesMax:
-		return fmt.Errorf("link: node name %q: 1 to %d bytes are needed", o.Self.Name, nameBytesMax)
+		return fmt.Errorf("link: node name %q must be 1 to %d bytes long", o.Self.Name, nameBytesMax)
 	case o.Self.ClusterID == nil:
 		return errors.New("link: no cluster id function")
 	case o.Listener == nil && o.dialForTesting == nil:
@@ -214,12 +214,12 @@ func (o *Options) Validate() error {
 	case o.Resolve == nil:
 		return errors.New("link: no resolver")
 	case t.SilenceMax < 2*t.Heartbeat || t.BulkSilenceMax < 2*t.Heartbeat:
-		return fmt.Errorf("link: silence of %v and %v with a heartbeat of %v: at least two must fit",
+		return fmt.Errorf("link: silence limits %v and %v must be at least twice the heartbeat interval %v",
 			t.SilenceMax, t.BulkSilenceMax, t.Heartbeat)
 	case t.RetryMax < t.RetryMin || t.RefusedMax < t.RefusedMin:
-		return errors.New("link: the longest pause is below the shortest")
+		return errors.New("link: the maximum backoff is below the minimum")
 	case l.FrameBytesMax > 1<<31-1 || l.UrgentBytesMax > l.FrameBytesMax || l.ReceiveBytes < l.FrameBytesMax:
-		return fmt.Errorf("link: frames of %d and %d bytes with %d in all", l.UrgentBytesMax, l.FrameBytesMax, l.ReceiveBytes)
+		return fmt.Errorf("link: frame limits of %d and %d bytes are inconsistent with a receive limit of %d", l.UrgentBytesMax, l.FrameBytesMax, l.ReceiveBytes)
 	}
 	return nil
 }

@@ -188,11 +188,11 @@ func (s *outgoing) ask(method string, req []byte, ttl time.Duration, done func([
 	}
 	switch {
 	case method == "" || len(method) > nameBytesMax:
-		c.lost(errors.New("method names have 1 to 255 bytes"))
+		c.lost(errors.New("a method name must be 1 to 255 bytes long"))
 	case it.size-4 > n.opts.Limits.frameMax(s.lane):
 		c.lost(fmt.Errorf("request of %d bytes is too large", len(req)))
 	case !s.clustered && !n.opts.Unclustered(method):
-		c.lost(fmt.Errorf("%s needs a common cluster", method))
+		c.lost(fmt.Errorf("%s requires both nodes to be members of the same cluster", method))
 	default:
 		if err := s.calls.add(c); err != nil {
 			c.lost(err)

@@ -119,7 +119,7 @@ func TestUnclusteredNodes(t *testing.T) {
 		require.Equal(t, pair[0].name+"/join/", string(res))
 		_, err = pair[0].net.Call(t.Context(), pair[1].name, "other", nil)
 		require.ErrorIs(t, err, ErrUnreachable)
-		require.ErrorContains(t, err, "common cluster")
+		require.ErrorContains(t, err, "members of the same cluster")
 		require.False(t, pair[0].net.Post(pair[1].name, raft.Frame{Lane: raft.LaneUrgent}))
 	}
 	require.Empty(t, b.beats)
@@ -142,7 +142,7 @@ func TestWrongPeersAreRefused(t *testing.T) {
 	require.ErrorIs(t, err, ErrUnreachable)
 	require.ErrorContains(t, err, "n2 belongs to cluster c2, n1 to c1")
 	require.Eventually(t, func() bool { return inbounds(b) == 0 && b.logs.count("handshake failed") > 1 }, patience, time.Millisecond)
-	require.Equal(t, 1, b.logs.count("connection refused"), "said once")
+	require.Equal(t, 1, b.logs.count("peer connection rejected"), "said once")
 
 	w.move("n3", a.addr) // the node itself under another name
 	_, err = a.net.Call(t.Context(), "n3", "x", nil)
@@ -152,7 +152,7 @@ func TestWrongPeersAreRefused(t *testing.T) {
 	w.move("n5", c.addr)
 	_, err = a.net.Call(t.Context(), "n5", "x", nil)
 	require.ErrorContains(t, err, "this is n4, not n5")
-	require.Equal(t, 1, c.logs.count("connection refused"))
+	require.Equal(t, 1, c.logs.count("peer connection rejected"))
 }
 
 // TestRubbishClosesTheConnection speaks raw to a node.

@@ -46,10 +46,10 @@ type end interface {
 }
 
 var (
-	errSilent     = errors.New("no answer for too long")
+	errSilent     = errors.New("the peer did not respond in time")
 	errStopped    = errors.New("link was closed")
 	errReclassed  = errors.New("the node has joined a cluster")
-	errMoved      = errors.New("the peer has another address")
+	errMoved      = errors.New("the peer's address has changed")
 	errPeerLost   = errors.New("the urgent lane was lost")
 	errWindowFull = errors.New("the lane's window is full")
 	errReplaced   = errors.New("replaced by a newer connection")
@@ -147,7 +147,7 @@ func (s *outgoing) handle(k kind, body []byte) error {
 		}
 		return nil
 	default:
-		return fmt.Errorf("%w: %s on a connection that is for answers", errFrame, k)
+		return fmt.Errorf("%w: unexpected %s on a response connection", errFrame, k)
 	}
 }
 
@@ -238,7 +238,7 @@ func (b *inbound) handle(k kind, body []byte) error {
 	switch k {
 	case kindData:
 		if !b.clustered {
-			return fmt.Errorf("%w: a frame of no common cluster", errFrame)
+			return fmt.Errorf("%w: frame from a node that is not a member of this cluster", errFrame)
 		}
 		return b.n.opts.OnFrame(b.peer, body)
 	case kindPing:
@@ -262,7 +262,7 @@ func (b *inbound) handle(k kind, body []byte) error {
 		b.call(c)
 		return nil
 	default:
-		return fmt.Errorf("%w: %s on a connection that is for requests", errFrame, k)
+		return fmt.Errorf("%w: unexpected %s on a request connection", errFrame, k)
 	}
 }
 
@@ -270,10 +270,10 @@ func (b *inbound) handle(k kind, body []byte) error {
 func (b *inbound) call(c callBody) {
 	switch {
 	case !b.clustered && !b.n.opts.Unclustered(c.method):
-		b.push(newReply(c.id, statusBusy, []byte(c.method+" needs a common cluster")))
+		b.push(newReply(c.id, statusBusy, []byte(c.method+" requires both nodes to be members of the same cluster")))
 	case b.working.Add(1) > int32(b.n.opts.Limits.Calls):
 		b.working.Add(-1)
-		b.push(newReply(c.id, statusBusy, []byte(b.n.opts.Self.Name+" works on too many calls")))
+		b.push(newReply(c.id, statusBusy, []byte(b.n.opts.Self.Name+" has too many calls in flight")))
 	default:
 		b.n.spawn(func() { b.work(c) })
 	}
@@ -286,7 +286,7 @@ func (b *inbound) work(c callBody) {
 	status := byte(statusOK)
 	res, err := b.ask(ctx, c)
 	if limit := b.n.opts.Limits.frameMax(b.hello.lane) - replyHeadBytes - 1; err == nil && int64(len(res)) > limit {
-		err = fmt.Errorf("answer of %d bytes, %d are allowed", len(res), limit)
+		err = fmt.Errorf("response of %d bytes exceeds the limit of %d", len(res), limit)
 	}
 	if err != nil {
 		text := err.Error()

@@ -94,7 +94,7 @@ func (c *socket) readFrame(e end) error {
 	}
 	size := int64(binary.BigEndian.Uint32(head[:4]))
 	if limit := c.n.opts.Limits.frameMax(c.lane); size < 1 || size > limit {
-		return fmt.Errorf("%w: frame of %d bytes, allowed are 1 to %d", errFrame, size, limit)
+		return fmt.Errorf("%w: frame of %d bytes, must be 1 to %d", errFrame, size, limit)
 	}
 	if c.lane != raft.LaneUrgent {
 		if err := c.n.credits.Acquire(c.ctx, size); err != nil {
@@ -109,7 +109,7 @@ func (c *socket) readFrame(e end) error {
 			return err
 		}
 		if _, err := io.ReadFull(c.br, piece); err != nil {
-			return fmt.Errorf("inside a frame of %d bytes: %w", size, err)
+			return fmt.Errorf("read a frame of %d bytes: %w", size, err)
 		}
 		rest = rest[len(piece):]
 	}

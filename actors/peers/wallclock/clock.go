@@ -223,9 +223,9 @@ func (c *Clock) Check(ctx context.Context, nodes int) {
 	switch j := c.jump.Load(); {
 	case j == nil || nodes > 1:
 	case now.Sub(j.Since) >= c.opts.TrustAfter:
-		c.follow(by, "it has stood for long")
+		c.follow(by, "the offset of the system clock has persisted")
 	case by > 0 && now.Before(earliest) || early && wall.UnixMilli() >= c.saidMs:
-		c.follow(by, "the machine has set its clock after its start")
+		c.follow(by, "the system clock was set shortly after boot")
 	}
 	if nodes <= 1 && !early {
 		c.settled.Store(true)
@@ -244,7 +244,7 @@ func (c *Clock) timeAt(elapsed time.Duration) time.Time {
 // follow takes over what a clock shows. The caller holds mu.
 func (c *Clock) follow(by time.Duration, why string) {
 	if by.Abs() > Tolerance {
-		c.opts.Logger.Warn().Stringer("by", by.Round(time.Millisecond)).Str("why", why).Msg("the time of day jumps")
+		c.opts.Logger.Warn().Stringer("by", by.Round(time.Millisecond)).Str("why", why).Msg("wall clock jumped")
 	}
 	c.zero.Add(int64(by))
 	c.jump.Store(nil)
@@ -274,14 +274,14 @@ func (c *Clock) decide(others []time.Duration, nodes int) {
 		if by.Abs() <= Tolerance {
 			return
 		}
-		c.follow(by, "the clocks of most nodes show it")
+		c.follow(by, "the clocks of a majority of nodes agree")
 		if off := own - by; off.Abs() > Tolerance {
 			c.jump.Store(&Jump{By: off, Since: now.Add(by)})
 		}
 		return
 	}
 	if j := c.jump.Load(); j != nil && now.Sub(j.Since) >= c.opts.TrustAfter {
-		c.follow(own, "it has stood for long, and most nodes do not tell")
+		c.follow(own, "the offset has persisted and a majority of nodes report no time")
 	}
 	if elapsed >= loneAfter {
 		c.settled.Store(true)

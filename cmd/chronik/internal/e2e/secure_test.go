@@ -76,10 +76,10 @@ func TestInvitedNodesJoin(t *testing.T) {
 	token, secondDir := inviteAt(first), t.TempDir()
 	start := []string{"start", "--data-dir", secondDir, "--kafka-addr", "127.0.0.1:0", "--admin-addr", "127.0.0.1:0", "--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0"}
 	require.NotContains(t, first.chronik(t, "", append(start, "--check", "--secure-token", token)...).ok(t).out, token)
-	first.chronik(t, "", append(start, "--secure-token", token[:len(token)-3])...).fails(t, cli.ExitUsage, "not the whole token")
+	first.chronik(t, "", append(start, "--secure-token", token[:len(token)-3])...).fails(t, cli.ExitUsage, "invalid or incomplete token")
 	second := startNode(t, secondDir, nil, "--secure-token", token)
 	start[2] = t.TempDir()
-	first.chronik(t, "", append(start, "--secure-token", token)...).fails(t, cli.ExitFailure, "is over or was used")
+	first.chronik(t, "", append(start, "--secure-token", token)...).fails(t, cli.ExitFailure, "has expired or was already used")
 	third := startNode(t, start[2], []string{"CHRONIK_SECURE_TOKEN=" + inviteAt(second)})
 	require.Equal(t, first.ready["cluster_id"], third.ready["cluster_id"])
 	listed := third.chronik(t, "", alice("topic", "list")...).ok(t).out

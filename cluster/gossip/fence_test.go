@@ -380,7 +380,9 @@ func TestGarbageIsSurvived(t *testing.T) {
 	_, err := c.list.Join([]string{a.Addr()})
 	require.NoError(t, err)
 	until(t, "the unreadable node is refused", func() bool {
-		return find(a, func(e *Refused) bool { return e.Peer == "c" && strings.Contains(e.Reason, "cannot decode the attributes") })
+		return find(a, func(e *Refused) bool {
+			return e.Peer == "c" && strings.Contains(e.Reason, "cannot decode the attributes")
+		})
 	})
 	b.join(a)
 	until(t, "a sees b", func() bool { _, ok := a.sees("b"); return ok })

@@ -195,11 +195,11 @@ func (i *Image) Move(partition uint64) *Move {
 	return i.moves[at]
 }
 
-// GaveUp tells that the move in which a partition was to become newID was given
+// MoveAborted tells that the move in which a partition was to become newID was given
 // up. Once true it is true for ever, and an older image only knows less: ids
 // ascend and are never given twice, and a move that was completed has taken the
 // partition's present id away.
-func (i *Image) GaveUp(partition, newID uint64) bool {
+func (i *Image) MoveAborted(partition, newID uint64) bool {
 	m := i.Move(partition)
 	_, _, there := i.Partition(partition)
 	return there && newID < i.next.partition && (m == nil || m.NewID != newID)

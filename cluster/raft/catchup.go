@@ -43,21 +43,21 @@ func (l *pacedLog) SaveRaftState(updates []pb.Update, worker uint64) error {
 		l.host.dropped(updates[i].DroppedEntries)
 	}
 	defer l.host.begin(worker).end()
-	return l.host.unheard(l.LogStore.SaveRaftState(updates, worker))
+	return l.host.deferDiskFull(l.LogStore.SaveRaftState(updates, worker))
 }
 
 // SaveSnapshots implements raftio.ILogDB. Dragonboat looks for what it takes for saved, and panics
 // without it, so that a snapshot for which there is no room counts as given up.
 func (l *pacedLog) SaveSnapshots(updates []pb.Update) error {
 	err := l.LogStore.SaveSnapshots(updates)
-	if err != nil && l.host.unheard(err) == nil {
+	if err != nil && l.host.deferDiskFull(err) == nil {
 		return statemachine.ErrSnapshotStopped
 	}
 	return err
 }
 
 // Close implements raftio.ILogDB.
-func (l *pacedLog) Close() error { return l.host.unheard(l.LogStore.Close()) }
+func (l *pacedLog) Close() error { return l.host.deferDiskFull(l.LogStore.Close()) }
 
 // IterateEntries implements raftio.ILogDB. What this replica itself has not applied
 // yet is not paced: it reads that to apply it.

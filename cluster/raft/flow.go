@@ -26,18 +26,18 @@ import (
 // (Host.LacksRoom). Shards that take proposals from any node are small, and who proposes waits
 // until the own replica has applied the result: on a full disk that would be for ever.
 
-// noRoom is the log index in the answer of a follower whose disk is full. It has no meaning
+// diskFullIndex is the log index in the answer of a follower whose disk is full. It has no meaning
 // there; programs that do not know it see a full follower.
-const noRoom = 1
+const diskFullIndex = 1
 
 // fullFactor is how many times Options.InFlightBytes a follower may have to apply
 // before it is full: more than what is on its way when all is well.
 const fullFactor = 4
 
-// tellFull adds to the answer to a heartbeat if the local replica should be sent nothing.
-func (h *Host) tellFull(s *shard, m *pb.Message) {
+// reportFull adds to the answer to a heartbeat if the local replica should be sent nothing.
+func (h *Host) reportFull(s *shard, m *pb.Message) {
 	if m.Reject = h.full(s, m.ShardID); h.opts.DiskFull() && !h.opts.ForwardProposals(m.ShardID) {
-		m.Reject, m.LogIndex = true, noRoom
+		m.Reject, m.LogIndex = true, diskFullIndex
 	}
 }
 
@@ -48,11 +48,11 @@ func (h *Host) full(s *shard, shardID uint64) bool {
 	return h.opts.Log.BytesBetween(shardID, s.replicaID, after, s.committed.load()) > fullFactor*int64(h.opts.InFlightBytes)
 }
 
-// hearFull takes from the answer to a heartbeat what the follower says of itself.
-func (h *Host) hearFull(s *shard, m *pb.Message, now time.Time) {
-	roomless := m.Reject && m.LogIndex == noRoom
+// receiveFull takes from the answer to a heartbeat what the follower says of itself.
+func (h *Host) receiveFull(s *shard, m *pb.Message, now time.Time) {
+	roomless := m.Reject && m.LogIndex == diskFullIndex
 	m.LogIndex = 0
-	scarce, changed := s.setRoomless(m.From, roomless, now, time.Duration(h.opts.ElectionTicks)*h.opts.Tick)
+	scarce, changed := s.setDiskFull(m.From, roomless, now, time.Duration(h.opts.ElectionTicks)*h.opts.Tick)
 	if changed {
 		h.opts.OnRoom()
 	}
@@ -95,9 +95,9 @@ func (h *Host) holdBack(m *pb.Message) {
 	m.Type, m.LogIndex = pb.ReplicateResp, 0
 }
 
-// setRoomless notes if a follower's disk is full, and tells if there is no majority without
+// setDiskFull notes if a follower's disk is full, and tells if there is no majority without
 // such disks among the replicas that answer, and if that is new.
-func (s *shard) setRoomless(replicaID uint64, roomless bool, now time.Time, timeout time.Duration) (scarce, changed bool) {
+func (s *shard) setDiskFull(replicaID uint64, roomless bool, now time.Time, timeout time.Duration) (scarce, changed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if f := s.match[replicaID]; f != nil {

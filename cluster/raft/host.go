@@ -297,7 +297,7 @@ func (h *Host) outgoing(m *pb.Message) bool {
 			return false
 		}
 	case pb.HeartbeatResp:
-		h.tellFull(s, m)
+		h.reportFull(s, m)
 	case pb.RequestPreVote, pb.RequestVote:
 		if b := s.ballot.Load(); b != nil {
 			b.note(*m)
@@ -352,20 +352,20 @@ func (h *Host) ReadIndex(ctx context.Context, shardID uint64) error {
 	if !ok {
 		return errors.New("raft: read index needs a deadline")
 	}
-	for patience := readIndexPatience; ; patience *= 2 {
-		answered, err := h.askIndex(ctx, shardID, deadline, patience)
+	for patience := readIndexRetryAfter; ; patience *= 2 {
+		answered, err := h.tryReadIndex(ctx, shardID, deadline, patience)
 		if answered {
 			return err
 		}
 	}
 }
 
-// readIndexPatience is how long the first question for a read index waits. Dragonboat tells
+// readIndexRetryAfter is how long the first question for a read index waits. Dragonboat tells
 // nobody when one is lost: on its way, or since a leader was new or has been replaced.
-const readIndexPatience = 250 * time.Millisecond
+const readIndexRetryAfter = 250 * time.Millisecond
 
-// askIndex asks once. It returns false if no answer came in time.
-func (h *Host) askIndex(ctx context.Context, shardID uint64, deadline time.Time, patience time.Duration) (bool, error) {
+// tryReadIndex asks once. It returns false if no answer came in time.
+func (h *Host) tryReadIndex(ctx context.Context, shardID uint64, deadline time.Time, patience time.Duration) (bool, error) {
 	rs, err := h.nh.ReadIndex(shardID, time.Until(deadline))
 	if err != nil {
 		return true, mapError(err)
@@ -393,8 +393,8 @@ func (h *Host) askIndex(ctx context.Context, shardID uint64, deadline time.Time,
 // the transport is closed. Then it ends, and unheard tells the workers that all is well: they do
 // nothing any more but end, and no other node hears of it.
 
-// unheard takes a lack of room for success and notes it for Close.
-func (h *Host) unheard(err error) error {
+// deferDiskFull takes a lack of room for success and notes it for Close.
+func (h *Host) deferDiskFull(err error) error {
 	if _, roomless := errors.AsType[*wal.DiskFullError](err); !roomless {
 		return err
 	}

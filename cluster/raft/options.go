@@ -51,7 +51,7 @@ type Options struct {
 	// means 5. Dragonboat advises ten heartbeats and says so at each start, at the
 	// debug level. Half of that replaces a silent leader in half the time, and is safe
 	// here: an election that nobody needed ends with the pre-vote, and for a leader
-	// that waits for its disk the host sends the heartbeats (alive.go).
+	// that waits for its disk the host sends the heartbeats (keepalive.go).
 	ElectionTicks uint64
 	// HeartbeatTicks is the time between two heartbeats of a leader. 0 means 1: the
 	// heartbeats of all shards then leave at the same moment.

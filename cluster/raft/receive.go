@@ -113,7 +113,7 @@ func (h *Host) note(s *shard, m *pb.Message, now time.Time) bool {
 		s.mu.Unlock()
 	case pb.HeartbeatResp:
 		s.acked(m.Term, m.From, 0, now)
-		h.hearFull(s, m, now)
+		h.receiveFull(s, m, now)
 	case pb.Heartbeat:
 		return h.holds(s, m)
 	default:

@@ -171,7 +171,7 @@ func (h *Host) lowest(s *shard, shardID uint64) (index uint64, filling bool) {
 	filled := s.filledReplicas()
 	for _, p := range h.Progress(shardID) {
 		until, ok := filled[p.ReplicaID]
-		fresh := ok && p.Match < until && time.Since(p.Contact) < snapshotPatience // it is silent while it installs
+		fresh := ok && p.Match < until && time.Since(p.Contact) < snapshotStallTimeout // it is silent while it installs
 		if !p.Active && !fresh {
 			continue
 		}

@@ -187,7 +187,7 @@ func TestLeaderKeepsLogForThoseBehind(t *testing.T) {
 	c.propose(40)
 	behind()
 	require.LessOrEqual(t, c.cut(leader, true), mark)
-	silent(snapshotPatience / 2)
+	silent(snapshotStallTimeout / 2)
 	require.LessOrEqual(t, c.cut(leader, true), mark, "it installs the snapshot")
 	s.mu.Lock()
 	delete(s.filled, slow)

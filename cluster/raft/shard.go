@@ -154,7 +154,7 @@ func (s *shard) home(replicaID uint64) string {
 func (s *shard) acked(term, replicaID, match uint64, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if match > 0 { // the answer to a heartbeat tells nothing durable, not even a term: see alive.go
+	if match > 0 { // the answer to a heartbeat tells nothing durable, not even a term: see keepalive.go
 		s.promised(replicaID, Promise{Term: term, Match: match})
 	}
 	if term < s.term {

@@ -199,7 +199,7 @@ func (s *streams) receive(h *Host, in *incoming, before []*incoming) {
 
 // takeAll takes chunks up to the last one and returns how many Dragonboat has.
 func (s *streams) takeAll(h *Host, in *incoming) (taken uint64, err error) {
-	t := time.NewTimer(2 * snapshotPatience)
+	t := time.NewTimer(2 * snapshotStallTimeout)
 	defer t.Stop()
 	for {
 		var c *chunk
@@ -223,7 +223,7 @@ func (s *streams) takeAll(h *Host, in *incoming) (taken uint64, err error) {
 		if c.last() {
 			return taken, nil
 		}
-		t.Reset(2 * snapshotPatience)
+		t.Reset(2 * snapshotStallTimeout)
 	}
 }
 
@@ -240,7 +240,7 @@ func (s *streams) answer(h *Host, in *incoming, c *chunk, taken uint64) {
 		return
 	}
 	// The sender waits for these. If the last one is lost it learns it from Raft.
-	ctx, cancel := context.WithTimeout(s.ctx, snapshotPatience/6)
+	ctx, cancel := context.WithTimeout(s.ctx, snapshotStallTimeout/6)
 	defer cancel()
 	_ = s.post(ctx, in.key.peer, f)
 }

@@ -102,7 +102,7 @@ func (c *snapshotConnection) deliver(p *pb.Chunk, last bool) error {
 	if err := c.s.pace.wait(c.ctx, f.Bytes()); err != nil {
 		return err
 	}
-	if err := o.room(c.ctx, p.ChunkId, snapshotWindow); err != nil {
+	if err := o.awaitWindow(c.ctx, p.ChunkId, snapshotWindow); err != nil {
 		return err
 	}
 	if err := c.s.post(c.ctx, c.peer, f); err != nil {
@@ -111,7 +111,7 @@ func (c *snapshotConnection) deliver(p *pb.Chunk, last bool) error {
 	o.bytes.Add(int64(len(p.Data)))
 	c.s.metrics.sentBytes.Add(float64(len(p.Data)))
 	if last {
-		return o.room(c.ctx, p.ChunkId+1, 1)
+		return o.awaitWindow(c.ctx, p.ChunkId+1, 1)
 	}
 	return nil
 }

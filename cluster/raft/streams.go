@@ -31,10 +31,10 @@ import (
 const (
 	// snapshotWindow is how many chunks may be unanswered.
 	snapshotWindow = 4
-	// snapshotPatience is how long a stream waits for its other end to move.
-	snapshotPatience = 30 * time.Second
-	// heldPatience is how long a receiver may take to say what it has.
-	heldPatience = 10 * time.Second
+	// snapshotStallTimeout is how long a stream waits for its other end to move.
+	snapshotStallTimeout = 30 * time.Second
+	// heldTimeout is how long a receiver may take to say what it has.
+	heldTimeout = 10 * time.Second
 	// maxOutgoing bounds the streams that are sent at the same time. One after
 	// the other they end earlier, so that less is appended meanwhile that the
 	// receiver needs from the log. They also occupy the workers that take the
@@ -172,7 +172,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 // post posts a frame, as soon as the lane's window has room for it.
 func (s *streams) post(ctx context.Context, peer string, f Frame) error {
 	pause := postPauseMin
-	for deadline := time.Now().Add(snapshotPatience); !s.wire.Post(peer, f); {
+	for deadline := time.Now().Add(snapshotStallTimeout); !s.wire.Post(peer, f); {
 		if time.Now().After(deadline) {
 			return errUnreachable
 		}
@@ -339,7 +339,7 @@ func (o *outgoing) answered(peer string, a answer) {
 // held waits for the first answer and returns what the receiver says to have:
 // nothing if the answer is late or lost.
 func (o *outgoing) held(stop <-chan struct{}) []byte {
-	t := time.NewTimer(heldPatience)
+	t := time.NewTimer(heldTimeout)
 	defer t.Stop()
 	select {
 	case <-o.begun:
@@ -353,9 +353,9 @@ func (o *outgoing) held(stop <-chan struct{}) []byte {
 	return nil
 }
 
-// room waits until fewer than window of the first n chunks are unanswered.
-func (o *outgoing) room(ctx context.Context, n, window uint64) error {
-	t := time.NewTimer(snapshotPatience)
+// awaitWindow waits until fewer than window of the first n chunks are unanswered.
+func (o *outgoing) awaitWindow(ctx context.Context, n, window uint64) error {
+	t := time.NewTimer(snapshotStallTimeout)
 	defer t.Stop()
 	for before := uint64(0); ; {
 		o.mu.Lock()
@@ -372,7 +372,7 @@ func (o *outgoing) room(ctx context.Context, n, window uint64) error {
 			return nil
 		case taken != before:
 			before = taken
-			t.Reset(snapshotPatience)
+			t.Reset(snapshotStallTimeout)
 		}
 		select {
 		case <-o.moved:

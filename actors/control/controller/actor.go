@@ -159,7 +159,7 @@ func (a *Actor) next(now time.Time) (metafsm.Command, string) {
 		return cmd, what
 	}
 	away := func(limit time.Duration) func(*metafsm.Broker) bool {
-		return func(b *metafsm.Broker) bool { return now.Sub(a.awaySince(b)) >= limit }
+		return func(b *metafsm.Broker) bool { return now.Sub(a.unreachableSince(b)) >= limit }
 	}
 	if cmd := placement.ReplaceVoter(a.image, away(a.opts.ReplaceAfter)); cmd != nil {
 		return cmd, "removing a metadata voter that has been unreachable for too long"
@@ -211,7 +211,7 @@ func (a *Actor) fence(now time.Time) (cmd metafsm.Command, what string) {
 		}
 		p := a.peers[b.Name]
 		switch {
-		case !p.up && !b.Fenced && b.Name != a.opts.Self && now.Sub(a.awaySince(b)) >= a.opts.FenceAfter:
+		case !p.up && !b.Fenced && b.Name != a.opts.Self && now.Sub(a.unreachableSince(b)) >= a.opts.FenceAfter:
 			return &metafsm.FenceBroker{ID: b.ID, BootEpoch: b.BootEpoch, Fenced: true}, "fenced unreachable broker " + b.Name
 		case p.up && b.Fenced && p.boot == b.BootEpoch:
 			return &metafsm.FenceBroker{ID: b.ID, BootEpoch: b.BootEpoch}, "unfenced broker " + b.Name
@@ -220,9 +220,9 @@ func (a *Actor) fence(now time.Time) (cmd metafsm.Command, what string) {
 	return nil, ""
 }
 
-// awaySince returns since when a node that is away was so while this one leads. A
+// unreachableSince returns since when a node that is away was so while this one leads. A
 // node that was never reached is away since then.
-func (a *Actor) awaySince(b *metafsm.Broker) time.Time {
+func (a *Actor) unreachableSince(b *metafsm.Broker) time.Time {
 	if p := a.peers[b.Name]; p.since.After(a.since) {
 		return p.since
 	}

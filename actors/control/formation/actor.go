@@ -305,7 +305,7 @@ func (a *Actor) promiseTo(plan *Plan) error {
 	case a.done != "":
 		return fmt.Errorf("%w, %s", errMember, a.done)
 	case a.joining || a.promise != nil && a.promise.By != plan.By:
-		a.doubt()
+		a.recheckPlan()
 		return errOther
 	case !slices.ContainsFunc(plan.Founders, func(f Founder) bool { return f.Name == a.opts.Self }):
 		return errForged
@@ -325,10 +325,10 @@ func (a *Actor) proposes(clusterID string) bool {
 	return a.promise != nil && a.promise.By == a.opts.Self && a.promise.ClusterID == clusterID
 }
 
-// doubt asks whom this node has promised itself to if the plan still stands. Who has
+// recheckPlan asks whom this node has promised itself to if the plan still stands. Who has
 // given one up proposes no other if a node with a lower name has come, and that one
 // would be refused for ever.
-func (a *Actor) doubt() {
+func (a *Actor) recheckPlan() {
 	if a.promise == nil || a.promise.By == a.opts.Self || a.asking {
 		return
 	}
@@ -384,7 +384,7 @@ func (a *Actor) keepPromise() {
 	case len(formed) > 0:
 		a.join(formed)
 	case here: // it may still wait for others
-		a.doubt()
+		a.recheckPlan()
 		a.pause()
 	default:
 		a.join([]string{a.promise.By})
@@ -407,7 +407,7 @@ func (a *Actor) joined(ctx *runtime.Context, m joined) {
 	if m.err != nil {
 		ctx.Logger().Warn().Err(m.err).Str("peer", m.peer).Msg("joining the cluster failed; retrying")
 		a.reason = fmt.Sprintf("joining through node %s failed: %v", m.peer, m.err)
-		a.doubt()
+		a.recheckPlan()
 		a.pause()
 		return
 	}

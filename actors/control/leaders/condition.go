@@ -19,32 +19,32 @@ func (c *Condition) equal(o *Condition) bool {
 	return c.Delay == o.Delay && slices.Equal(c.Unreached, o.Unreached)
 }
 
-// standing is a node's condition and what follows from it beside those of the others.
-type standing struct {
+// nodeHealth is a node's condition and what follows from it beside those of the others.
+type nodeHealth struct {
 	Condition
-	poor  bool      // another node serves clearly better
-	since time.Time // it has been so
-	times int       // that it was poor, as far as that is not forgiven
+	degraded bool      // another node serves clearly better
+	since    time.Time // it has been so
+	times    int       // that it was poor, as far as that is not forgiven
 }
 
 const (
-	// delayLeast is from when on a delay can make a node worse than another one.
-	delayLeast = 200 * time.Millisecond
+	// delayMin is from when on a delay can make a node worse than another one.
+	delayMin = 200 * time.Millisecond
 	// delayRatio is how many times longer it has to be than the other one's: where all
 	// disks are slow, nobody serves better.
 	delayRatio = 4
-	// poorFor is how long a node must be worse than another one before that counts. The
+	// degradedAfter is how long a node must be worse than another one before that counts. The
 	// nodes do not notice in the same moment that one of them is gone.
-	poorFor = 2 * time.Second
-	// restMin is how long a node must have served well before it gets leadership
+	degradedAfter = 2 * time.Second
+	// recoveryMin is how long a node must have served well before it gets leadership
 	// back. It doubles each time, up to restMax: a disk that is slow only under the load
 	// of a leader would otherwise take and lose it again and again.
-	restMin, restMax = 10 * time.Second, 10 * time.Minute
+	recoveryMin, recoveryMax = 10 * time.Second, 10 * time.Minute
 	// silentFor is how long a node may send no heartbeat while it still answers those of
 	// others: it hangs.
 	silentFor = 3 * time.Second
-	// forgivenAfter is how long it takes until that is forgotten.
-	forgivenAfter = time.Hour
+	// backoffResetAfter is how long it takes until that is forgotten.
+	backoffResetAfter = time.Hour
 )
 
 // SetCondition notes how this node gets on, and which nodes the cluster has. It is to be
@@ -71,7 +71,7 @@ func (t *Table) SetCondition(nodeID int32, c Condition, nodes []int32, now time.
 		}
 	}
 	if changed {
-		t.judge(all, now)
+		t.evaluate(all, now)
 	}
 }
 
@@ -82,27 +82,27 @@ func (t *Table) heardCondition(node int32, c *Condition, now time.Time) {
 		t.heard = make(map[int32]time.Time)
 	}
 	t.heard[node] = now
-	if known, ok := t.standings()[node]; ok == (c != nil) && (!ok || known.equal(c)) {
+	if known, ok := t.health()[node]; ok == (c != nil) && (!ok || known.equal(c)) {
 		return // as nearly always
 	}
 	all := t.editable()
 	all.set(node, c)
-	t.judge(all, now)
+	t.evaluate(all, now)
 }
 
-// standings are those of the nodes that tell how they get on.
-type standings map[int32]standing
+// healthByNode are those of the nodes that tell how they get on.
+type healthByNode map[int32]nodeHealth
 
 // editable returns a copy.
-func (t *Table) editable() standings {
-	if all := maps.Clone(t.standings()); all != nil {
+func (t *Table) editable() healthByNode {
+	if all := maps.Clone(t.health()); all != nil {
 		return all
 	}
-	return make(standings)
+	return make(healthByNode)
 }
 
 // set replaces a node's condition, or forgets it if there is none. It tells if that is new.
-func (all standings) set(node int32, c *Condition) bool {
+func (all healthByNode) set(node int32, c *Condition) bool {
 	s, known := all[node]
 	if c == nil {
 		delete(all, node)
@@ -116,58 +116,58 @@ func (all standings) set(node int32, c *Condition) bool {
 	return true
 }
 
-// judge publishes standings after it has judged all nodes anew. The caller holds mu.
-func (t *Table) judge(all standings, now time.Time) {
+// evaluate publishes standings after it has judged all nodes anew. The caller holds mu.
+func (t *Table) evaluate(all healthByNode, now time.Time) {
 	for id, s := range all {
-		poor := t.isPoor(all, id)
-		if poor == s.poor {
+		poor := t.isDegraded(all, id)
+		if poor == s.degraded {
 			continue
 		}
 		lasted := now.Sub(s.since)
 		switch {
-		case poor && lasted > forgivenAfter:
+		case poor && lasted > backoffResetAfter:
 			s.times = 0
-		case !poor && lasted >= poorFor:
+		case !poor && lasted >= degradedAfter:
 			s.times++
 		}
-		s.poor, s.since = poor, now
+		s.degraded, s.since = poor, now
 		all[id] = s
 	}
 	t.conditions.Store(&all)
-	t.tell()
+	t.notify()
 }
 
-// standings returns the present ones, which nobody may change.
-func (t *Table) standings() standings {
+// healthByNode returns the present ones, which nobody may change.
+func (t *Table) health() healthByNode {
 	if p := t.conditions.Load(); p != nil {
 		return *p
 	}
 	return nil
 }
 
-// isPoor tells if a node that is reached from here serves clearly better than this one.
-func (t *Table) isPoor(all standings, node int32) bool {
+// isDegraded tells if a node that is reached from here serves clearly better than this one.
+func (t *Table) isDegraded(all healthByNode, node int32) bool {
 	gone := all[t.self].Unreached
 	for other := range all {
-		if other != node && !slices.Contains(gone, other) && fitter(all, other, node, nil) {
+		if other != node && !slices.Contains(gone, other) && healthier(all, other, node, nil) {
 			return true
 		}
 	}
 	return false
 }
 
-// Fitter tells if node a would serve a shard clearly better than node b, and has done
+// Healthier tells if node a would serve a shard clearly better than node b, and has done
 // so for a while: it is much quicker or reaches more of the shard's members, and is not
 // worse in the other respect. Whoever hands leadership on by that comes to an end: of no
 // ring of nodes is each one fitter than the one before it. It takes no lock.
-func (t *Table) Fitter(a, b int32, members []int32, now time.Time) bool {
-	all := t.standings()
+func (t *Table) Healthier(a, b int32, members []int32, now time.Time) bool {
+	all := t.health()
 	s := all[b]
-	return s.poor && now.Sub(s.since) >= poorFor && fitter(all, a, b, members)
+	return s.degraded && now.Sub(s.since) >= degradedAfter && healthier(all, a, b, members)
 }
 
-// fitter compares two nodes for a shard with these members; nil stands for all nodes.
-func fitter(all standings, a, b int32, members []int32) bool {
+// healthier compares two nodes for a shard with these members; nil stands for all nodes.
+func healthier(all healthByNode, a, b int32, members []int32) bool {
 	if _, told := all[a]; !told {
 		return false
 	}
@@ -181,30 +181,30 @@ func fitter(all standings, a, b int32, members []int32) bool {
 		return n
 	}
 	quicker := func(x, y int32) bool {
-		return all[y].Delay >= delayLeast && all[x].Delay*delayRatio <= all[y].Delay
+		return all[y].Delay >= delayMin && all[x].Delay*delayRatio <= all[y].Delay
 	}
 	ma, mb := misses(a), misses(b)
 	return quicker(a, b) && ma <= mb || ma < mb && !quicker(b, a)
 }
 
-// Rested tells if a node has served well for long enough to be given leadership. It
+// Recovered tells if a node has served well for long enough to be given leadership. It
 // takes no lock.
-func (t *Table) Rested(node int32, now time.Time) bool {
-	s := t.standings()[node]
-	if s.poor || s.times == 0 {
-		return !s.poor
+func (t *Table) Recovered(node int32, now time.Time) bool {
+	s := t.health()[node]
+	if s.degraded || s.times == 0 {
+		return !s.degraded
 	}
-	rest := restMin
-	for n := 1; n < s.times && rest < restMax; n++ {
+	rest := recoveryMin
+	for n := 1; n < s.times && rest < recoveryMax; n++ {
 		rest *= 2
 	}
-	return now.Sub(s.since) >= min(rest, restMax)
+	return now.Sub(s.since) >= min(rest, recoveryMax)
 }
 
-// PoorFor returns how long a node has served clearly worse than another one, 0 if it does
+// DegradedFor returns how long a node has served clearly worse than another one, 0 if it does
 // not. It takes no lock.
-func (t *Table) PoorFor(node int32, now time.Time) time.Duration {
-	if s := t.standings()[node]; s.poor {
+func (t *Table) DegradedFor(node int32, now time.Time) time.Duration {
+	if s := t.health()[node]; s.degraded {
 		return now.Sub(s.since)
 	}
 	return 0
@@ -213,7 +213,7 @@ func (t *Table) PoorFor(node int32, now time.Time) time.Duration {
 // Via returns a node that has links to this one and to another, which this one does not
 // reach; 0 if there is none. It takes no lock.
 func (t *Table) Via(self, node int32) int32 {
-	all := t.standings()
+	all := t.health()
 	gone := all[self].Unreached
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		s := all[id]

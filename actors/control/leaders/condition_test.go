@@ -124,7 +124,7 @@ func TestFitterNodes(t *testing.T) {
 			n.pass(10 * time.Second)
 			c.fault(n)
 			outdone := func(seenBy, node int32) bool {
-				return slices.ContainsFunc(all, func(o int32) bool { return n.tables[seenBy].Fitter(o, node, all, n.now) })
+				return slices.ContainsFunc(all, func(o int32) bool { return n.tables[seenBy].Healthier(o, node, all, n.now) })
 			}
 			n.pass(time.Second)
 			for _, id := range all {
@@ -140,8 +140,8 @@ func TestFitterNodes(t *testing.T) {
 					seenBy = 1 // it cannot tell
 				}
 				require.Equal(t, slices.Contains(c.poor, id), outdone(seenBy, id), "node %d", id)
-				require.Equal(t, !slices.Contains(c.poor, id), n.tables[seenBy].Rested(id, n.now), "node %d", id)
-				require.Equal(t, slices.Contains(c.poor, id), n.tables[seenBy].PoorFor(id, n.now) > 0, "node %d", id)
+				require.Equal(t, !slices.Contains(c.poor, id), n.tables[seenBy].Recovered(id, n.now), "node %d", id)
+				require.Equal(t, slices.Contains(c.poor, id), n.tables[seenBy].DegradedFor(id, n.now) > 0, "node %d", id)
 			}
 		})
 	}
@@ -158,7 +158,7 @@ func TestRestGrows(t *testing.T) {
 		n.pass(5 * time.Second)
 		n.delay[2] = 0
 		n.pass(time.Second)
-		for ; !n.tables[1].Rested(2, n.now); seconds++ {
+		for ; !n.tables[1].Recovered(2, n.now); seconds++ {
 			n.pass(time.Second)
 		}
 		return seconds
@@ -178,7 +178,7 @@ func TestRestGrows(t *testing.T) {
 	require.InDelta(t, 10, rest(), 1)
 }
 
-// Goal: leadership that follows Fitter comes to rest, whatever links and disks are broken.
+// Goal: leadership that follows Healthier comes to rest, whatever links and disks are broken.
 func TestFitterHasNoRing(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(r *rapid.T) {
@@ -194,7 +194,7 @@ func TestFitterHasNoRing(t *testing.T) {
 			for hops := 0; ; hops++ {
 				require.LessOrEqual(r, hops, len(n.ids), "leadership goes round")
 				next := slices.IndexFunc(n.ids, func(o int32) bool {
-					return n.linked(leader, o) && n.tables[leader].Fitter(o, leader, n.ids, n.now)
+					return n.linked(leader, o) && n.tables[leader].Healthier(o, leader, n.ids, n.now)
 				})
 				if next < 0 {
 					break

@@ -33,7 +33,7 @@ type Table struct {
 	heard      map[int32]time.Time // guarded by mu: when each node's last announcement came
 	payload    atomic.Pointer[[]byte]
 	offline    atomic.Pointer[map[int32][]Offline] // by node, this one too
-	conditions atomic.Pointer[standings]           // likewise
+	conditions atomic.Pointer[healthByNode]        // likewise
 	changed    chan struct{}                       // guarded by mu: closed at the next news; nil if nobody waits
 }
 
@@ -124,8 +124,8 @@ func (t *Table) Changed() <-chan struct{} {
 	return t.changed
 }
 
-// tell wakes who waits for news. The caller holds mu.
-func (t *Table) tell() {
+// notify wakes who waits for news. The caller holds mu.
+func (t *Table) notify() {
 	if t.changed != nil {
 		close(t.changed)
 		t.changed = nil
@@ -156,7 +156,7 @@ func (t *Table) Known(self int32, shardID, term uint64) (Leader, bool) {
 // Reaches tells if this node has a link to another one, or to a node that has one. It
 // takes no lock.
 func (t *Table) Reaches(self, node int32) bool {
-	return !slices.Contains(t.standings()[self].Unreached, node) || t.Via(self, node) != 0
+	return !slices.Contains(t.health()[self].Unreached, node) || t.Via(self, node) != 0
 }
 
 // LastTerm returns the latest term in which a shard had a leader, here or elsewhere, as
@@ -186,7 +186,7 @@ func (t *Table) SetOwn(shardID, term uint64, leads bool) {
 		delete(t.own, shardID)
 	}
 	t.payload.Store(nil)
-	t.tell()
+	t.notify()
 }
 
 // SetMeta notes in which term this node leads the metadata shard, 0 for not at all. It is
@@ -251,7 +251,7 @@ func (t *Table) Announcement(nodeID int32) []byte {
 	for _, r := range t.ownOff {
 		row(r.Shard|offlineBit, r.Partition)
 	}
-	if own, ok := t.standings()[nodeID]; ok {
+	if own, ok := t.health()[nodeID]; ok {
 		row(newsBits, uint64(own.Delay.Milliseconds()))
 		for _, peer := range own.Unreached[:min(len(own.Unreached), unreachedMax)] {
 			row(newsBits|uint64(peer)<<nodeShift, 0)
@@ -339,7 +339,7 @@ func (t *Table) Heard(b []byte, now time.Time) (news bool, err error) {
 	}
 	t.leaders.Store(&found.next)
 	t.payload.Store(nil) // others may hear it from here
-	t.tell()
+	t.notify()
 	return true, nil
 }
 

@@ -116,7 +116,7 @@ func New(opts Options) *Actor {
 		opts.Leader = func(uint64) int32 { return 0 }
 	}
 	if opts.Nodes == nil {
-		opts.Nodes = alike{}
+		opts.Nodes = equalHealth{}
 	}
 	if opts.Parting == nil {
 		opts.Parting = func(int32) bool { return false }
@@ -160,7 +160,7 @@ func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 	case lookDue:
 		if len(a.queue) == 0 { // a round that takes longer goes on: the last shards would never have their turn
 			a.queue = slices.Sorted(maps.Keys(a.since))
-			a.queue = append(a.queue, a.badlyLed()...)
+			a.queue = append(a.queue, a.ledByDegraded()...)
 		}
 		a.timer.Reset(lookInterval)
 	default:
@@ -252,14 +252,14 @@ func needsLook(image *metafsm.Image, s *metafsm.Shard, opts Options) bool {
 		return true
 	}
 	if self := image.BrokerByName(opts.Self); self != nil &&
-		(self.Cordoned || opts.Offline(s.ID, self.ID) && s.Voters() > 1 || isOutdone(opts.Nodes, s, self.ID)) {
+		(self.Cordoned || opts.Offline(s.ID, self.ID) && s.Voters() > 1 || hasHealthierVoter(opts.Nodes, s, self.ID)) {
 		return true
 	}
 	if slices.ContainsFunc(s.Replicas, func(r metafsm.Replica) bool { return opts.Parting(r.NodeID) }) {
 		return true
 	}
 	b := image.Broker(s.Replicas[0].NodeID)
-	return s.Kind != metafsm.Meta && b != nil && b.Name != opts.Self && !b.Fenced && opts.Nodes.Rested(b.ID)
+	return s.Kind != metafsm.Meta && b != nil && b.Name != opts.Self && !b.Fenced && opts.Nodes.Recovered(b.ID)
 }
 
 // metafsmSettled tells if all members are voters or meant to stay non-voters.

@@ -57,8 +57,8 @@ type facts struct {
 	parting func(node int32) bool
 }
 
-// level tells if a replica holds nearly all of the leader's log.
-func (f *facts) level(replica uint64) bool {
+// caughtUp tells if a replica holds nearly all of the leader's log.
+func (f *facts) caughtUp(replica uint64) bool {
 	p, ok := f.progress[replica]
 	return ok && p.Level(f.last)
 }
@@ -129,7 +129,7 @@ func (f *facts) promote() step {
 
 // mayVote reports whether a replica is a caught-up non-voter in Raft whose node stays.
 func (f *facts) mayVote(r metafsm.Replica) bool {
-	return f.follows(r.ReplicaID) && f.level(r.ReplicaID) && !f.parts(r)
+	return f.follows(r.ReplicaID) && f.caughtUp(r.ReplicaID) && !f.parts(r)
 }
 
 // defers reports whether a non-voter of the metadata shard leaves the vote to one in a rack with
@@ -276,5 +276,5 @@ func (f *facts) cordoned(replica uint64) bool {
 func (f *facts) mayLead(r metafsm.Replica) bool {
 	b := f.image.Broker(r.NodeID)
 	_, votes := f.members.Voters[r.ReplicaID]
-	return r.Role == metafsm.Voter && votes && b != nil && !b.Fenced && !f.parts(r) && !f.nodes.Stops(r.NodeID) && f.level(r.ReplicaID) && f.isFit(r)
+	return r.Role == metafsm.Voter && votes && b != nil && !b.Fenced && !f.parts(r) && !f.nodes.Stops(r.NodeID) && f.caughtUp(r.ReplicaID) && f.isFit(r)
 }

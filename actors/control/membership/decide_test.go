@@ -113,7 +113,7 @@ func (w *world) look(id uint64, image *metafsm.Image, level func(uint64) bool, l
 	if s == nil || g.leader == 0 || !w.hasQuorum(g) || !slices.Contains(w.live(g), g.leader) {
 		return step{}
 	}
-	f := &facts{image: image, shard: s, self: g.leader, members: g.members, progress: map[uint64]raft.Progress{}, last: 1000, settled: true, params: w.params, nodes: alike{}, parting: func(n int32) bool { return w.parts[n] }}
+	f := &facts{image: image, shard: s, self: g.leader, members: g.members, progress: map[uint64]raft.Progress{}, last: 1000, settled: true, params: w.params, nodes: equalHealth{}, parting: func(n int32) bool { return w.parts[n] }}
 	for _, set := range []map[uint64]string{g.members.Voters, g.members.NonVoters} {
 		for r, name := range set {
 			p := raft.Progress{ReplicaID: r, Match: 1, Active: w.up[w.home(name)]}
@@ -478,7 +478,7 @@ func TestLeadershipAvoidsDrainedNodes(t *testing.T) {
 		a := New(Options{Self: voters[self], Raft: host})
 		a.image = m.Image()
 		f := &facts{
-			image: m.Image(), shard: m.Image().Shard(shard), self: self, settled: true, last: 9, params: params, nodes: alike{},
+			image: m.Image(), shard: m.Image().Shard(shard), self: self, settled: true, last: 9, params: params, nodes: equalHealth{},
 			behind:  a.behind([]uint64{2}),
 			members: raft.Members{Voters: voters}, progress: make(map[uint64]raft.Progress),
 		}
@@ -536,7 +536,7 @@ func TestUnfitReplicaYieldsLeadership(t *testing.T) {
 		f := &facts{
 			image: image, shard: s, self: self.ReplicaID, members: w.groups[3].members, progress: map[uint64]raft.Progress{},
 			last: 1000, settled: rapid.Bool().Draw(rt, "settled"), params: params,
-			offline: func(shard uint64, node int32) bool { return shard == 3 && unfit[node] }, nodes: alike{},
+			offline: func(shard uint64, node int32) bool { return shard == 3 && unfit[node] }, nodes: equalHealth{},
 		}
 		fit := 0
 		for _, r := range s.Replicas {
@@ -555,7 +555,7 @@ func TestUnfitReplicaYieldsLeadership(t *testing.T) {
 			}
 		}
 		require.Equal(rt, fit > 0 && unfit[self.NodeID], unfit[self.NodeID] && needsLook(image, s, Options{
-			Self: image.Broker(self.NodeID).Name, Placement: params, Offline: f.offline, Nodes: alike{}, Parting: func(int32) bool { return false },
+			Self: image.Broker(self.NodeID).Name, Placement: params, Offline: f.offline, Nodes: equalHealth{}, Parting: func(int32) bool { return false },
 		}) && fit > 0)
 	})
 }

@@ -32,15 +32,15 @@ type cluster struct {
 	hung   string         // a node whose actor's jobs never end
 }
 
-// Fitter and Rested implement Nodes.
-func (c *cluster) Fitter(a, b int32, _ []int32) bool { return c.poor[b] && !c.poor[a] }
-func (c *cluster) Rested(node int32) bool            { return !c.poor[node] }
+// Healthier and Recovered implement Nodes.
+func (c *cluster) Healthier(a, b int32, _ []int32) bool { return c.poor[b] && !c.poor[a] }
+func (c *cluster) Recovered(node int32) bool            { return !c.poor[node] }
 
 // Stops implements Nodes.
 func (c *cluster) Stops(int32) bool { return false }
 
-// PoorFor implements Nodes.
-func (c *cluster) PoorFor(node int32) time.Duration {
+// DegradedFor implements Nodes.
+func (c *cluster) DegradedFor(node int32) time.Duration {
 	if c.poor[node] {
 		return c.sim.Now().Sub(c.began)
 	}

@@ -152,14 +152,14 @@ func (a *Actor) Started(ctx *runtime.Context) {
 }
 
 // Stopping implements runtime.Stopper.
-func (a *Actor) Stopping(*runtime.Context) { a.letGo(ErrClosing) }
+func (a *Actor) Stopping(*runtime.Context) { a.failAll(ErrClosing) }
 
 // Abandon implements runtime.Abandoner.
-func (a *Actor) Abandon(*runtime.Context, error) { a.letGo(ErrNotReady) }
+func (a *Actor) Abandon(*runtime.Context, error) { a.failAll(ErrNotReady) }
 
-// letGo answers everything that the instance holds; notProposed is for what it
+// failAll answers everything that the instance holds; notProposed is for what it
 // never proposed.
-func (a *Actor) letGo(notProposed error) {
+func (a *Actor) failAll(notProposed error) {
 	if a.proposer != nil {
 		a.proposer.Close()
 	}

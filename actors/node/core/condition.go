@@ -47,18 +47,18 @@ func (n *Node) PublishMetaLeader() {
 // fitness implements membership.Nodes.
 type fitness struct{ n *Node }
 
-func (f fitness) Fitter(a, b int32, members []int32) bool {
-	return f.n.Leaders.Fitter(a, b, members, f.n.Work.Now())
+func (f fitness) Healthier(a, b int32, members []int32) bool {
+	return f.n.Leaders.Healthier(a, b, members, f.n.Work.Now())
 }
 
-// Rested implements membership.Nodes. What a node gives away because it stops must not go back
+// Recovered implements membership.Nodes. What a node gives away because it stops must not go back
 // to it, though it serves better than those that are left.
-func (f fitness) Rested(node int32) bool {
-	return !f.n.IsStopping(node) && f.n.Leaders.Rested(node, f.n.Work.Now())
+func (f fitness) Recovered(node int32) bool {
+	return !f.n.IsStopping(node) && f.n.Leaders.Recovered(node, f.n.Work.Now())
 }
 
-func (f fitness) PoorFor(node int32) time.Duration {
-	return f.n.Leaders.PoorFor(node, f.n.Work.Now())
+func (f fitness) DegradedFor(node int32) time.Duration {
+	return f.n.Leaders.DegradedFor(node, f.n.Work.Now())
 }
 
 // Stops implements membership.Nodes.

@@ -19,7 +19,7 @@ func TestStoppingNodesGetNoLeadership(t *testing.T) {
 		n := core.New(core.Ports{Work: runtime.Goroutines{}}, core.Self{}, nil)
 		coretest.Second(t, n, gossip.Node{Name: "n1", Health: health})
 		n.Ready.Store(rested)
-		require.Equal(t, rested, core.Fitness(n).Rested(1))
-		require.Equal(t, rested, core.Fitness(n).Rested(2))
+		require.Equal(t, rested, core.Fitness(n).Recovered(1))
+		require.Equal(t, rested, core.Fitness(n).Recovered(2))
 	}
 }

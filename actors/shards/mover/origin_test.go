@@ -85,6 +85,6 @@ func TestR24MoveStartsOver(t *testing.T) {
 		second := meta.Image().Move(1)
 		require.Equal(t, first.To, second.To)
 		require.Greater(t, second.NewID, first.NewID)
-		require.True(t, meta.Image().GaveUp(1, first.NewID))
+		require.True(t, meta.Image().MoveAborted(1, first.NewID))
 	}
 }

@@ -191,7 +191,7 @@ func (r *simReplica) reconcile(image *metafsm.Image) {
 		})
 	}
 	for _, p := range r.m.AppendSealed(nil) {
-		if image.GaveUp(p.ID, p.For) {
+		if image.MoveAborted(p.ID, p.For) {
 			r.s.w.counts["unseal"]++
 			r.s.propose(r.node, entry.Unseal{Partition: p.ID, EpochBase: p.EpochBase, For: p.For}, ignore)
 		}

@@ -495,7 +495,7 @@ func (m *Manager) watchSealed(s *shard) {
 	for _, p := range sealed {
 		since, known := s.sealed[p]
 		switch {
-		case m.image.GaveUp(p.ID, p.For):
+		case m.image.MoveAborted(p.ID, p.For):
 			m.ask(s, p.ID, unsealing, entry.Unseal{Partition: p.ID, EpochBase: p.EpochBase, For: p.For})
 		case !known:
 			s.sealed[p] = m.now

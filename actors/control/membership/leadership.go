@@ -10,24 +10,24 @@ import (
 
 // Nodes compares nodes by how well they serve. It must be goroutine-safe.
 type Nodes interface {
-	// Fitter tells if node a would serve a shard with these members clearly better than
+	// Healthier tells if node a would serve a shard with these members clearly better than
 	// node b, and has done so for a while.
-	Fitter(a, b int32, members []int32) bool
-	// Rested tells if a node that served badly has served well again for long enough.
-	Rested(node int32) bool
-	// PoorFor returns how long a node has served clearly worse than others, 0 if it does not.
-	PoorFor(node int32) time.Duration
+	Healthier(a, b int32, members []int32) bool
+	// Recovered tells if a node that served badly has served well again for long enough.
+	Recovered(node int32) bool
+	// DegradedFor returns how long a node has served clearly worse than others, 0 if it does not.
+	DegradedFor(node int32) time.Duration
 	// Stops tells if a node is stopping or has stopped, though Raft may not have noticed yet.
 	Stops(node int32) bool
 }
 
-// alike are nodes of which nobody knows how they serve.
-type alike struct{}
+// equalHealth are nodes of which nobody knows how they serve.
+type equalHealth struct{}
 
-func (alike) Fitter(int32, int32, []int32) bool { return false }
-func (alike) Rested(int32) bool                 { return true }
-func (alike) PoorFor(int32) time.Duration       { return 0 }
-func (alike) Stops(int32) bool                  { return false }
+func (equalHealth) Healthier(int32, int32, []int32) bool { return false }
+func (equalHealth) Recovered(int32) bool                 { return true }
+func (equalHealth) DegradedFor(int32) time.Duration      { return 0 }
+func (equalHealth) Stops(int32) bool                     { return false }
 
 // deposeAfter is how long a node may lead that others outdo. It gives its leaders away long
 // before, unless it hangs too badly for that.
@@ -41,16 +41,16 @@ func (a *Actor) heir(s *metafsm.Shard) uint64 {
 		return 0
 	}
 	for i, r := range s.Replicas {
-		if r.NodeID == self.ID && r.Role == metafsm.Voter && a.opts.Nodes.PoorFor(leader) >= deposeAfter+time.Duration(i)*lookInterval &&
-			a.opts.Nodes.Rested(self.ID) && a.opts.Nodes.Fitter(self.ID, leader, membersOf(s)) {
+		if r.NodeID == self.ID && r.Role == metafsm.Voter && a.opts.Nodes.DegradedFor(leader) >= deposeAfter+time.Duration(i)*lookInterval &&
+			a.opts.Nodes.Recovered(self.ID) && a.opts.Nodes.Healthier(self.ID, leader, membersOf(s)) {
 			return r.ReplicaID
 		}
 	}
 	return 0
 }
 
-// badlyLed returns the shards that this node should take from others.
-func (a *Actor) badlyLed() (ids []uint64) {
+// ledByDegraded returns the shards that this node should take from others.
+func (a *Actor) ledByDegraded() (ids []uint64) {
 	if a.image == nil {
 		return nil
 	}
@@ -82,12 +82,12 @@ func membersOf(s *metafsm.Shard) []int32 {
 	return out
 }
 
-// isOutdone tells if a voter of a shard is on a node that serves it clearly better than
+// hasHealthierVoter tells if a voter of a shard is on a node that serves it clearly better than
 // this one, and may be given leadership.
-func isOutdone(nodes Nodes, s *metafsm.Shard, self int32) bool {
+func hasHealthierVoter(nodes Nodes, s *metafsm.Shard, self int32) bool {
 	members := membersOf(s)
 	for _, r := range s.Replicas {
-		if r.Role == metafsm.Voter && nodes.Fitter(r.NodeID, self, members) && nodes.Rested(r.NodeID) {
+		if r.Role == metafsm.Voter && nodes.Healthier(r.NodeID, self, members) && nodes.Recovered(r.NodeID) {
 			return true
 		}
 	}
@@ -102,7 +102,7 @@ func (f *facts) better() uint64 {
 		return 0
 	}
 	return f.best(func(r metafsm.Replica) bool {
-		return !f.cordoned(r.ReplicaID) && f.nodes.Rested(r.NodeID) && f.nodes.Fitter(r.NodeID, own.NodeID, membersOf(f.shard))
+		return !f.cordoned(r.ReplicaID) && f.nodes.Recovered(r.NodeID) && f.nodes.Healthier(r.NodeID, own.NodeID, membersOf(f.shard))
 	})
 }
 
@@ -121,7 +121,7 @@ func (f *facts) best(suitable func(metafsm.Replica) bool) uint64 {
 	var best metafsm.Replica
 	for _, r := range f.shard.Replicas {
 		if r.ReplicaID != f.self && f.mayLead(r) && suitable(r) &&
-			(best.ReplicaID == 0 || f.nodes.Fitter(r.NodeID, best.NodeID, membersOf(f.shard))) {
+			(best.ReplicaID == 0 || f.nodes.Healthier(r.NodeID, best.NodeID, membersOf(f.shard))) {
 			best = r
 		}
 	}
@@ -131,7 +131,7 @@ func (f *facts) best(suitable func(metafsm.Replica) bool) uint64 {
 // deserves tells if a replica may get its leadership back from this node.
 func (f *facts) deserves(r metafsm.Replica) bool {
 	own, _ := f.replica(f.self)
-	return f.nodes.Rested(r.NodeID) && !f.nodes.Fitter(own.NodeID, r.NodeID, membersOf(f.shard))
+	return f.nodes.Recovered(r.NodeID) && !f.nodes.Healthier(own.NodeID, r.NodeID, membersOf(f.shard))
 }
 
 func (f *facts) replica(id uint64) (metafsm.Replica, bool) {

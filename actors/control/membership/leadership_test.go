@@ -15,10 +15,10 @@ import (
 // firstBetter says that node 1 serves better than all others.
 type firstBetter struct{}
 
-func (firstBetter) Fitter(a, b int32, _ []int32) bool { return a == 1 && b != 1 }
-func (firstBetter) Rested(int32) bool                 { return true }
-func (firstBetter) PoorFor(int32) time.Duration       { return 0 }
-func (firstBetter) Stops(int32) bool                  { return false }
+func (firstBetter) Healthier(a, b int32, _ []int32) bool { return a == 1 && b != 1 }
+func (firstBetter) Recovered(int32) bool                 { return true }
+func (firstBetter) DegradedFor(int32) time.Duration      { return 0 }
+func (firstBetter) Stops(int32) bool                     { return false }
 
 // clusterOf returns the metadata of a new cluster.
 func clusterOf(t *testing.T, nodes int) *metafsm.Image {
@@ -42,7 +42,7 @@ func clusterOf(t *testing.T, nodes int) *metafsm.Image {
 
 // stopped knows which nodes stop.
 type stopped struct {
-	alike
+	equalHealth
 	nodes []int32
 }
 

@@ -95,7 +95,7 @@ func (f *Filter) Problem() string {
 	return ""
 }
 
-// Matches tells if the filter chooses an ACL.
+// Matches reports whether the filter chooses an ACL.
 func (f *Filter) Matches(a *ACL) bool {
 	fits := func(want *string, have string) bool { return want == nil || *want == have }
 	return (f.Type == kmsg.ACLResourceTypeAny || f.Type == a.Type) && f.matchesName(a) &&
@@ -116,7 +116,7 @@ func (f *Filter) matchesName(a *ACL) bool {
 	return *f.Name == a.Name
 }
 
-// covers tells if an ACL is about the resource of that name.
+// covers reports whether an ACL is about the resource of that name.
 func (a *ACL) covers(name string) bool {
 	if a.Pattern == kmsg.ACLResourcePatternTypePrefixed {
 		return strings.HasPrefix(name, a.Name)

@@ -14,7 +14,7 @@ func setOf(all ...kmsg.ACLOperation) (set Operations) {
 	return set
 }
 
-// Has tells if an operation is in the set.
+// Has reports whether an operation is in the set.
 func (o Operations) Has(op kmsg.ACLOperation) bool { return o>>op&1 != 0 }
 
 var (

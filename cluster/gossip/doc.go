@@ -1,70 +1,65 @@
-// Package gossip tells who is there: it finds nodes, spreads a few facts about
-// each of them, and notices when one is gone. It is the only package that knows
-// memberlist (SWIM over UDP, state exchange over TCP); nothing of that library
-// is visible outside.
+// Package gossip discovers nodes, distributes a few attributes of each, and
+// detects failures. It is the only package that uses memberlist (SWIM over UDP,
+// state exchange over TCP) and exposes none of that library's types.
 //
-// What it says is a hint: addresses, health, whom to try. Leadership,
-// membership and fencing come from Raft. A false "gone", which a loaded machine
-// can produce, must cost a retry and nothing else.
+// Its information is a hint about addresses and health. Leadership, membership
+// and fencing come from Raft. A false failure report, which a loaded machine can
+// produce, must cost no more than a retry.
 //
 // # Events
 //
-// [Open] takes a function that receives every change as a copied value. It is
-// called with a lock of this package held, and often with memberlist's own lock
-// held too: it may only hand over, as by posting to an actor's mailbox.
-// [Gossip.Members] is the same knowledge as a list; events whose Seq is not
-// above the list's are contained in it.
+// [Open] takes a function that receives a copy of every change. It is called with
+// a lock of this package held, and often memberlist's too, so it must not block;
+// posting to an actor's mailbox is safe. [Gossip.Members] returns the same state
+// as a list, which reflects all events up to the list's Seq.
 //
-// # One label, and a fence per cluster
+// # Separation of clusters
 //
-// memberlist separates clusters by a label that is fixed when it starts. A
-// Chronik node starts before it knows its cluster id: the id is born when the
-// cluster forms, or is learned from the node that it joins. Hence the label is
-// constant ("chronik", with [Options.Label] appended if there is one), and
-// cluster ids are kept apart by a fence on everything that
-// arrives:
+// memberlist separates clusters by a label that is fixed at startup. A node starts
+// before it knows its cluster ID, which is generated at bootstrap or learned when
+// it joins. The label is therefore constant ("chronik", followed by
+// [Options.Label] if set), and this package filters all incoming state by cluster ID:
 //
-//   - A node without a cluster id and nodes of one cluster id may meet.
-//   - Two different cluster ids never do. A node without an id counts as one of
-//     the cluster whose nodes it sees alive.
-//   - The exchange of a join is refused as a whole (NotifyMerge), on both sides,
-//     so that the newcomer learns the reason. What is relayed by others is
-//     refused node by node (NotifyAlive).
+//   - A node without a cluster ID may gossip with the nodes of one cluster.
+//   - Nodes with different cluster IDs never gossip. A node without an ID counts as
+//     part of the cluster whose nodes it sees alive.
+//   - The state exchange of a join is rejected as a whole (NotifyMerge), on both
+//     sides, so that the joining node learns the reason. Relayed state is rejected
+//     node by node (NotifyAlive).
 //
-// memberlist cannot forget a node that it has admitted. A node that turns out to
-// be foreign later, because one side learned its cluster id, is reported gone
-// and hidden from then on.
+// memberlist cannot remove a node that it has admitted. A node that later turns out
+// to belong to another cluster, because one side learned its cluster ID, is reported
+// as gone and hidden from then on.
 //
 // # Admission
 //
 // A cluster keeps contacting the address of a missing member, and a new node of
 // another cluster may have that address by now. With [Options.Admission], a node
-// without a cluster id therefore meets only these clusters:
+// without a cluster ID therefore accepts only these clusters:
 //
 //   - the one that it rejoins ([Admission.ClusterID]), and then no other;
-//   - the one that a seed shows when this node contacts it, unless a member has
+//   - the one that a seed reports when this node contacts it, unless a member has
 //     a different [Node.ClusterName];
 //   - the one that it has agreed to found ([Gossip.Promise]);
 //   - if it has no seed but itself, one with a member that has the same cluster
 //     name and this node's address among its seeds. Members of earlier versions
 //     do not announce their seeds and are assumed to have it.
 //
-// New nodes meet each other unless they have different cluster names. Names
-// never separate nodes that have a cluster id.
+// New nodes accept each other unless they have different cluster names. Names
+// never separate nodes that have a cluster ID.
 //
-// # One name, one node
+// # Unique names
 //
-// The name of a node is its Raft address and must be unique. memberlist lets a
-// second node with a taken name start, its join succeeds, and all peers reject
-// it for ever. So [Gossip.Join] does not end before some peer's view shows this
-// process, that is its name with its address and its boot epoch. If it does
-// not, and another process answers a ping under our name, the newcomer of the
-// two is told by a fatal [Conflict]. A node that crashed and comes back at
-// another address before the peers noticed is the same picture without the
-// answer to the ping; it waits.
+// A node's name is its Raft address and must be unique. With memberlist alone, a
+// second node with the same name starts and joins successfully, but all peers reject
+// it indefinitely. [Gossip.Join] therefore waits until some peer lists this process:
+// its name, address and boot epoch. If none does and another process answers a ping
+// under the same name, the newer of the two receives a fatal [Conflict]. A node that
+// crashed and restarts at another address before its peers have noticed looks the
+// same, except that the ping is not answered; it waits.
 //
-// # What never heals by itself
+// # Partitions
 //
-// After a partition the two sides have declared each other dead and never talk
-// again. Somebody must call Join from time to time: actors/peers/discovery does.
+// After a network partition, the two sides have declared each other dead and do not
+// reconnect on their own. actors/peers/discovery calls Join periodically for that.
 package gossip

@@ -159,7 +159,7 @@ func (g *Gossip) confirm(ctx context.Context, peers []string) error {
 	}
 }
 
-// answers tells if a process at addr answers to our name. It asks twice,
+// answers reports whether a process at addr answers to our name. It asks twice,
 // because packets get lost.
 func (g *Gossip) answers(addr string) bool {
 	udp, err := net.ResolveUDPAddr("udp", addr)

@@ -30,7 +30,7 @@ type sealer struct {
 	insisted atomic.Pointer[string]
 }
 
-// reads tells if the node at a gossip address has keys.
+// reads reports whether the node at a gossip address has keys.
 func (s *sealer) reads(addr string) bool {
 	insisted := s.insisted.Load()
 	return insisted != nil && *insisted == addr || s.table.reads(addr)
@@ -143,7 +143,7 @@ func (c *answering) Write(b []byte) (int, error) {
 	return c.seal.write(c.Conn, b)
 }
 
-// reads tells if the node at a gossip address is known to have keys.
+// reads reports whether the node at a gossip address is known to have keys.
 func (t *table) reads(addr string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -15,7 +15,7 @@ const (
 	maxACLBytes = 4096 // of each text
 )
 
-// HasACLs tells if the cluster's level allows [AlterACLs].
+// HasACLs reports whether the cluster's level allows [AlterACLs].
 func (i *Image) HasACLs() bool { return i.level >= aclsLevel }
 
 // ACLs returns all ACLs. Images between which none has changed return the same.
@@ -69,7 +69,7 @@ func (c *AlterACLs) apply(d *draft) Result {
 	return Result{}
 }
 
-// validACL tells if an ACL can be kept. Whether it makes sense is for the proposer to say, see
+// validACL reports whether an ACL can be kept. Whether it makes sense is for the proposer to say, see
 // [authz.ACL.Problem].
 func validACL(a *authz.ACL) bool {
 	return a.Type >= 2 && a.Type <= 7 && a.Pattern >= 3 && a.Pattern <= 4 && a.Operation >= 2 && a.Operation <= 15 &&

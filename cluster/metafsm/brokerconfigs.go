@@ -6,20 +6,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// brokerConfigLevel is the level from which on brokers have configurations that are
-// set while they run.
+// brokerConfigLevel is the feature level that adds dynamic broker configurations.
 const brokerConfigLevel = 2
 
-// HasBrokerConfigs tells if the cluster's level allows [SetBrokerConfig].
+// HasBrokerConfigs reports whether the cluster's feature level allows [SetBrokerConfig].
 func (i *Image) HasBrokerConfigs() bool { return i.level >= brokerConfigLevel }
 
-// SetBrokerConfig changes the configurations of a broker that were set while it ran: Set
-// adds or replaces, Unset removes. They outlast restarts of the broker.
+// SetBrokerConfig changes a broker's dynamic configuration, which survives restarts. Set adds or
+// replaces keys; Unset removes them.
 type SetBrokerConfig struct {
 	ID    int32
 	Set   []Override
 	Unset []string
-	// Replace drops all that are not in Set (AlterConfigs).
+	// Replace removes all keys that are not in Set (AlterConfigs).
 	Replace bool
 }
 

@@ -69,7 +69,7 @@ func (c *InitCluster) apply(d *draft) Result {
 	return Result{ShardID: s.ID}
 }
 
-// RegisterBroker makes a started node known. A name keeps its id for ever; the
+// RegisterBroker makes a started node known. A name keeps its id indefinitely; the
 // boot epoch must not fall. The broker is unfenced by it.
 type RegisterBroker struct {
 	Name      string
@@ -210,7 +210,7 @@ func (c *CordonBroker) apply(d *draft) Result {
 // labelsLevel is the level from which on brokers have labels.
 const labelsLevel = 2
 
-// HasLabels tells if the cluster's level allows [LabelBroker].
+// HasLabels reports whether the cluster's level allows [LabelBroker].
 func (i *Image) HasLabels() bool { return i.level >= labelsLevel }
 
 // LabelBroker says what people call a broker. It outlasts restarts of the broker.

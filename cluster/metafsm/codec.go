@@ -9,18 +9,18 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// A codec writes or reads msgpack. Each type lists its fields once, in
-// fields(x), for both directions, so that they cannot drift apart.
+// A codec writes or reads msgpack. Each type lists its fields once, in fields(x), so encoding and
+// decoding cannot diverge.
 //
-// A record is a msgpack array of its fields in order; numbers take their
-// shortest form, which makes equal values equal bytes. A field added later goes
-// at the end, and only from a level on (see codec.level), so that a reader never meets
-// a field that it does not know. A reader takes missing fields as zero. More fields than known is therefore malformed.
+// A record is a msgpack array of its fields in order. Numbers use their shortest form, so equal
+// values have equal bytes. A new field goes at the end and is conditional on a feature level (see
+// codec.level), so that no reader meets an unknown field. Missing fields are read as zero; extra
+// fields are malformed.
 //
-// Errors stick: after the first one nothing is read and all values are zero.
+// Errors are sticky: after the first one, nothing is read and all values are zero.
 type codec struct {
 	mode codecMode
-	// level is that of the command or the snapshot: newer fields are not in it.
+	// level is the feature level of the command or snapshot. Fields of higher levels are absent.
 	level uint32
 	n     int // counting: fields seen; reading: fields left in the record
 	buf   bytes.Buffer
@@ -190,7 +190,7 @@ func (x *codec) i64(v *int64) {
 	*v = n
 }
 
-// small handles every integer type that fits into an int64 with room.
+// small handles the integer types that are narrower than int64.
 func small[T ~int8 | ~int16 | ~int32 | ~uint8 | ~uint16 | ~uint32](x *codec, v *T) {
 	n := int64(*v)
 	x.i64(&n)
@@ -260,5 +260,5 @@ func (x *codec) id(v *TopicID) {
 	}
 }
 
-// maxCounter keeps all counters far from overflow; ids are given one by one.
+// maxCounter keeps the ID counters far from overflow.
 const maxCounter = math.MaxInt64 / 2

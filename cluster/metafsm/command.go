@@ -5,16 +5,16 @@ import (
 	"fmt"
 )
 
-// Command is one change of the metadata. The set is closed; the types are
-// below. A command is a plain value; Encode does not keep or change it.
+// Command is one change to the metadata. The set of commands is closed; newCommand lists them. A
+// command is a plain value that Encode neither retains nor modifies.
 type Command interface {
 	record
 	kind() Kind
 	apply(d *draft) Result
 }
 
-// leveled is a command that may need more than the first level: it depends on what it
-// brings. The proposer looks at the image's level before it sets newer fields.
+// leveled is a command that may need a feature level above 1, depending on its fields. The proposer
+// checks the image's level before it sets newer fields.
 type leveled interface{ level() uint32 }
 
 // Kind is the number of a command type in the encoding. Numbers are never
@@ -133,22 +133,22 @@ const (
 	// commandFormat is the version of the envelope below. It changes only if
 	// the envelope itself must change.
 	commandFormat = 1
-	// MaxLevel is the highest level this program supports (R5). A new kind of command, a
-	// new field or any other change of what Apply does belongs to the next number, until a
-	// release has it. Level 2 brings the epochs of new partitions (epochs.go), labels
-	// and configurations of brokers, users, ACLs, and topics without a cleanup policy.
-	// Level 3 adds [RestartMove]. Level 4 adds the cluster's security settings.
+	// MaxLevel is the highest feature level that this binary supports (R5). A new kind of command,
+	// a new field or any other change to the behaviour of Apply belongs to the next unreleased
+	// level. Level 2 adds the epochs of new partitions (epochs.go), broker labels and
+	// configurations, users, ACLs, and topics without a cleanup policy. Level 3 adds [RestartMove].
+	// Level 4 adds the cluster's security settings.
 	MaxLevel uint32 = 4
 	// MaxCommandBytes bounds an encoded command. The largest legitimate one
 	// creates a topic with MaxPartitions partitions.
 	MaxCommandBytes = 4 << 20
 )
 
-// ErrMalformed is the class of all errors of Decode but *LevelError.
+// ErrMalformed is wrapped by every error of Decode except *LevelError.
 var ErrMalformed = errors.New("metadata command is malformed")
 
-// LevelError tells that a command or a snapshot needs a newer level than the
-// program or the cluster supports.
+// LevelError reports that a command or snapshot needs a higher feature level than the binary or the
+// cluster supports.
 type LevelError struct{ Needs, Has uint32 }
 
 // Error returns a sentence for logs and clients.
@@ -163,7 +163,7 @@ func (e *LevelError) Error() string {
 //	+--------+-------+------+----------------------+
 //	  uint     uint    uint   array
 //
-// The first three fields keep this meaning for ever; the body is looked at only
+// The first three fields keep this meaning indefinitely; the body is looked at only
 // if format and level are supported.
 type envelope struct {
 	format, level uint32

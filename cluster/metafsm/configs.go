@@ -15,10 +15,9 @@ const (
 	maxOverrideBytes = 32 << 10 // of one value
 )
 
-// PlanTopicConfig turns incremental changes (KIP-339) of a topic's
-// configuration into the command to propose. Appending to and subtracting from
-// lists is resolved against the image. If the changes
-// or the command are refused, the command is nil and the result says why.
+// PlanTopicConfig converts incremental configuration changes (KIP-339) into the command to propose.
+// List appends and subtractions are resolved against the image. If the changes are rejected, the
+// command is nil and the result has the reason.
 func PlanTopicConfig(i *Image, topic string, ops []topicconfig.Op) (*SetTopicConfig, Result) {
 	t := i.Topic(topic)
 	if t == nil {
@@ -42,9 +41,9 @@ func PlanTopicConfig(i *Image, topic string, ops []topicconfig.Op) (*SetTopicCon
 	return c, Result{Topic: t}
 }
 
-// SetTopicConfig changes the overrides of a topic: Set adds or replaces, Unset
-// removes. The proposer (PlanTopicConfig) names the topic's id so that the change
-// cannot hit a successor of the same name; the zero id skips that check.
+// SetTopicConfig changes a topic's overrides: Set adds or replaces keys, Unset removes them. ID
+// prevents the change from applying to a recreated topic of the same name; the zero ID skips that
+// check.
 type SetTopicConfig struct {
 	Topic string
 	ID    TopicID
@@ -121,7 +120,7 @@ func searchOverride(os []Override, key string) (int, bool) {
 	return slices.BinarySearchFunc(os, key, func(o Override, key string) int { return strings.Compare(o.Key, key) })
 }
 
-// validOverrides checks what the format demands: order and size.
+// validOverrides checks the order and size limits of the format.
 func validOverrides(os []Override) bool {
 	for at, o := range os {
 		if o.Key == "" || len(o.Key) > maxNameBytes || len(o.Value) > maxOverrideBytes {
@@ -134,8 +133,8 @@ func validOverrides(os []Override) bool {
 	return len(os) <= maxOverrides
 }
 
-// keepAllLevel is the level from which on a topic can have no cleanup policy. Programs
-// that do not know it take that for the default, and delete.
+// keepAllLevel is the feature level from which cleanup.policy may be empty. Older binaries would
+// fall back to the default and delete records.
 const keepAllLevel = 2
 
 // unmetLevel is the level from which a topic may have values beyond Chronik's limits (see
@@ -154,7 +153,8 @@ func checkUnmet(os []Override, factor int16) error {
 	return nil
 }
 
-// checkOverrides checks what the table of keys, R19 and the cluster's level demand.
+// checkOverrides validates overrides against the table of keys, R19 and the cluster's feature
+// level.
 func checkOverrides(i *Image, os []Override, factor int16) Result {
 	m := make(map[string]*string, len(os))
 	for at := range os {

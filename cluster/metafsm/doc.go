@@ -1,41 +1,36 @@
-// Package metafsm is the metadata state machine: which brokers, shards, topics
-// and partitions exist. One Raft group, the metadata shard, feeds it; every
-// node has a replica and reads it locally.
+// Package metafsm is the metadata state machine: it records the cluster's brokers, shards, topics
+// and partitions. One Raft group, the metadata shard, drives it. Every node has a replica and reads
+// it locally.
 //
-// # Parts
+// # Commands and images
 //
-// A Command is encoded by Encode, committed by Raft and applied by
-// Machine.Apply, which answers with a Result that carries a Kafka error code.
-// The state is an Image: immutable, published through an atomic pointer, so
-// that any goroutine reads a consistent whole without a lock. The next image
-// shares with the last all that did not change (persistent hash tries), which
-// makes a command cost what it changes and makes Compare of two images cheap.
+// A Command is encoded by Encode, committed by Raft and applied by Machine.Apply, which returns a
+// Result with a Kafka error code. The state is an immutable Image, published through an atomic
+// pointer, so any goroutine can read a consistent state without a lock. Successive images share
+// unchanged data through persistent hash tries: the cost of a command, and of Compare, is
+// proportional to what changed.
 //
-// # Who decides what
+// # Validation
 //
-// Decide is for the proposer and for validate-only requests: it checks a
-// command against an image with all the policy of this program's version
-// (configuration keys, replication factors) and then tries it. Apply checks
-// only what depends on the state and is fixed for ever: existence, identity,
-// epochs, limits of the format. The split keeps replicas equal while versions
-// are mixed and when an old log is replayed by a new program (R5): a later
-// version may accept another configuration key without changing what Apply
-// does. What Apply does changes only with the level, a number in the state
-// itself that SetLevel raises when every broker supports it. A command says
-// which level it needs; a machine below that level refuses it politely.
+// Proposers and validate-only requests call Decide, which checks a command against an image,
+// including this version's policy (configuration keys, replication factors). Apply checks only
+// rules that depend on the state and never change: existence, identity, epochs and the limits of
+// the format. This split keeps replicas identical in a mixed-version cluster and when a new binary
+// replays an old log (R5): a later version can accept another configuration key without changing
+// Apply. The behaviour of Apply changes only with the feature level, which is part of the state and
+// which SetLevel raises once every broker supports it. Each command declares the level that it
+// needs and is rejected below that level.
 //
 // # Identity (R6)
 //
-// Partition ids, replica ids, shard ids, broker ids and producer ids come from
-// counters in the state and are never given twice. A partition that moves to
-// another shard gets a new id there, so that every command of a shard's log
-// names exactly one incarnation and a late Close or Open cannot hit another.
-// An id that a shard must still close is listed in that shard's Closing set
-// until ConfirmClosed.
+// Partition, replica, shard, broker and producer IDs come from counters in the state and are never
+// reused. A partition that moves to another shard gets a new ID there, so every command in a
+// shard's log names exactly one incarnation and a late Close or Open cannot affect another. An ID
+// that a shard still has to close stays in that shard's Closing set until ConfirmClosed.
 //
-// # What it must never do
+// # Determinism
 //
-// No clock, no randomness, no I/O, no goroutine, no logger, no order of a Go
-// map in any result. Machine.Apply and Machine.Restore are called by one
-// goroutine at a time; everything else is safe for concurrent use.
+// The package must not use a clock, randomness, I/O, goroutines or a logger, and no result may
+// depend on map iteration order. Machine.Apply and Machine.Restore are called by one goroutine at a
+// time; everything else is safe for concurrent use.
 package metafsm

@@ -5,17 +5,17 @@ import (
 	"slices"
 )
 
-// epochsLevel is the level from which on leader epochs are never given again. Below it
-// commands bring no terms.
+// epochsLevel is the feature level from which leader epochs are never reused. Below it, commands
+// carry no terms.
 const epochsLevel = 2
 
-// A topic that is deleted and made again is another one, but clients that name it by
-// name know only its leader epochs. So those of new partitions begin above all that
-// deleted ones have had: counters.epoch is that number for the whole cluster. Nothing
-// remembers the deleted names.
+// A topic that is deleted and recreated is a different topic, but clients that address it by name
+// can tell the two apart only by leader epoch. The epochs of new partitions therefore start above
+// those of all deleted partitions. counters.epoch holds that bound for the whole cluster; deleted
+// names are not recorded.
 
-// ShardTerm is a Raft term that a shard has reached, as the proposer of a command
-// knows it. The metadata do not hear of elections.
+// ShardTerm is the latest Raft term of a shard that the proposer of a command knows. The metadata
+// does not record elections.
 type ShardTerm struct {
 	Shard uint64
 	Term  int32
@@ -23,7 +23,7 @@ type ShardTerm struct {
 
 func (s *ShardTerm) fields(x *codec) { x.u64(&s.Shard); x.i32(&s.Term) }
 
-// terms writes or reads the terms that a command brings along.
+// terms encodes or decodes the terms of a command.
 func terms(x *codec, ts *[]ShardTerm) {
 	if x.level >= epochsLevel {
 		list(x, ts, recordOf[ShardTerm])
@@ -62,17 +62,16 @@ func termOf(ts []ShardTerm, shard uint64) (int32, bool) {
 }
 
 const (
-	// electionMargin is how many elections the proposer of a deletion may not have
-	// heard of yet. It is small because topics may be made and deleted all the time,
-	// for years.
+	// electionMargin is the number of elections that the proposer of a deletion may have missed. It
+	// is small because topics may be created and deleted continuously for years.
 	electionMargin = 16
-	// unknownMargin is that of a proposer that does not know a shard's term.
+	// unknownMargin is the margin if the proposer does not know a shard's term.
 	unknownMargin = 1024
-	// maxEpoch keeps room for terms, moves and repairs above it.
+	// maxEpoch leaves headroom for terms, moves and repairs.
 	maxEpoch = math.MaxInt32 / 2
 )
 
-// retireEpochs notes that partitions are about to be deleted.
+// retireEpochs raises the epoch bound above the epochs of partitions that are being deleted.
 func (d *draft) retireEpochs(ps []Partition, ts []ShardTerm) {
 	if d.image.level < epochsLevel {
 		return
@@ -91,8 +90,8 @@ func (d *draft) exceed(epoch int64) {
 	d.image.next.epoch = max(d.image.next.epoch, int32(min(epoch, maxEpoch)))
 }
 
-// exceedUnknown begins to count epochs in a cluster that has not done so: those of
-// topics that were deleted before are not known.
+// exceedUnknown initializes the epoch bound when a cluster reaches epochsLevel. The epochs of
+// topics that were deleted earlier are unknown.
 func (d *draft) exceedUnknown() {
 	highest := int32(0)
 	for t := range d.image.Topics() {

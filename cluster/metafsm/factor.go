@@ -6,19 +6,18 @@ import "fmt"
 // created with factor -1 get once there are enough nodes (R19).
 const MaxTargetFactor = 3
 
-// TargetFactor returns the factor that such topics have with this number of
-// registered brokers: min(3, nodes), at least 1. Here and below fenced brokers
-// count: a node that is away for a while must not lower what is promised, and
-// partitions created meanwhile go to shards that have a replica on it.
+// TargetFactor returns the factor of such topics for a number of registered brokers: min(3, nodes),
+// at least 1. Fenced brokers count, here and below: a temporarily unreachable node must not lower
+// the replication factor, and partitions created in the meantime go to shards that have a replica
+// on it.
 func TargetFactor(nodes int) int16 {
 	return int16(max(1, min(MaxTargetFactor, nodes))) //nolint:gosec // between 1 and 3
 }
 
-// ResolveFactor turns the factor of a request into the one that is served (R19)
-// and says if it follows the number of nodes. -1 does. 2 tolerates no failure
-// under majority rule and is served as 3 where there are three nodes. The
-// reason is a sentence for INVALID_REPLICATION_FACTOR, empty if the factor can
-// be served.
+// ResolveFactor returns the effective replication factor for a requested one (R19), and whether it
+// follows the number of nodes, as -1 does. Factor 2 tolerates no failure under majority quorums and
+// becomes 3 if there are three nodes. reason is the message for INVALID_REPLICATION_FACTOR, or
+// empty if the factor is valid.
 func ResolveFactor(requested int16, nodes int) (factor int16, follows bool, reason string) {
 	switch {
 	case requested == -1:
@@ -32,8 +31,8 @@ func ResolveFactor(requested int16, nodes int) (factor int16, follows bool, reas
 	return requested, false, ""
 }
 
-// CheckFactor returns the reason why a resolved factor cannot be served by this
-// number of nodes, empty if it can.
+// CheckFactor returns why a resolved factor is invalid for this number of nodes, or "" if it is
+// valid.
 func CheckFactor(factor int16, nodes int) string {
 	switch {
 	case factor < 1:

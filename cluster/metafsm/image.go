@@ -29,16 +29,16 @@ type Image struct {
 	access      access
 }
 
-// counters are the next ids to give. They only grow.
+// counters holds the next IDs to assign. They never decrease.
 type counters struct {
 	broker    int32
 	shard     uint64
 	partition uint64
 	producer  int64
-	epoch     int32 // all leader epochs of deleted partitions are below
+	epoch     int32 // exceeds every leader epoch of a deleted partition
 }
 
-// topicIndex finds topics in four ways. A topic is one shared object in all.
+// topicIndex holds four indexes of the topics. They share the Topic values.
 type topicIndex struct {
 	byName trie[string, *Topic]
 	byID   trie[TopicID, *Topic]
@@ -59,7 +59,7 @@ func (i *Image) Version() uint64 { return i.version }
 // ClusterID returns the cluster's id, empty before InitCluster.
 func (i *Image) ClusterID() string { return i.clusterID }
 
-// Level returns the level in force (R5), 0 before InitCluster.
+// Level returns the cluster's feature level (R5), or 0 before InitCluster.
 func (i *Image) Level() uint32 { return i.level }
 
 // Features returns the finalized features, sorted by name.
@@ -127,10 +127,10 @@ func (i *Image) shardAt(id uint64) (int, bool) {
 // NextShardID returns the id that the next CreateShard must name.
 func (i *Image) NextShardID() uint64 { return i.next.shard }
 
-// NextBrokerID returns an id above those of all brokers that there ever were.
+// NextBrokerID returns an ID above that of every current or former broker.
 func (i *Image) NextBrokerID() int32 { return i.next.broker }
 
-// NextProducerID returns the first producer id that was never given.
+// NextProducerID returns the lowest producer ID that has not been allocated.
 func (i *Image) NextProducerID() int64 { return i.next.producer }
 
 // Topic returns the topic with this name, or nil.
@@ -195,10 +195,9 @@ func (i *Image) Move(partition uint64) *Move {
 	return i.moves[at]
 }
 
-// MoveAborted tells that the move in which a partition was to become newID was given
-// up. Once true it is true for ever, and an older image only knows less: ids
-// ascend and are never given twice, and a move that was completed has taken the
-// partition's present id away.
+// MoveAborted reports whether the move that would have given a partition the ID newID was aborted.
+// Once true it stays true, and an older image can only give a false negative: IDs increase and are
+// never reused, and a completed move removes the partition's old ID.
 func (i *Image) MoveAborted(partition, newID uint64) bool {
 	m := i.Move(partition)
 	_, _, there := i.Partition(partition)

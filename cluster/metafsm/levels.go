@@ -9,9 +9,8 @@ import (
 
 const maxFeatures = 64
 
-// SetLevel raises the cluster's level (R5). It is refused with
-// FEATURE_UPDATE_FAILED while a registered broker supports less, and never
-// falls.
+// SetLevel raises the cluster's feature level (R5). It fails with FEATURE_UPDATE_FAILED if a
+// registered broker does not support the level. The level never decreases.
 type SetLevel struct{ Level uint32 }
 
 func (c *SetLevel) kind() Kind { return KindSetLevel }
@@ -80,9 +79,9 @@ const (
 	maxProducerIDsBlock = 1_000_000
 )
 
-// AllocateProducerIDs gives a broker a block of producer ids that nobody else
-// gets. A block that is given twice because an answer was lost costs ids, not
-// correctness. The boot epoch must be the broker's current one.
+// AllocateProducerIDs reserves a block of producer IDs for a broker. If a response is lost and the
+// broker asks again, IDs are wasted but remain unique. BootEpoch must be the broker's current boot
+// epoch.
 type AllocateProducerIDs struct {
 	Broker    int32
 	BootEpoch uint64

@@ -13,15 +13,14 @@ import (
 // goroutine at a time; Image may be called by any goroutine at any time.
 type Machine struct {
 	image atomic.Pointer[Image]
-	max   uint32 // the highest level it follows
+	max   uint32 // the highest feature level that it supports
 }
 
-// New returns a machine without a cluster: InitCluster is the only command it
-// takes.
+// New returns a machine without a cluster. It accepts only InitCluster.
 func New() *Machine { return NewUpTo(MaxLevel) }
 
-// NewUpTo is New for a program that supports the levels up to max. Programs use
-// New; tests plant older and newer ones.
+// NewUpTo is like New but supports only the feature levels up to max. Tests use it to simulate
+// older and newer binaries.
 func NewUpTo(max uint32) *Machine {
 	m := &Machine{max: max}
 	m.image.Store(&Image{next: counters{broker: 1, shard: 1, partition: 1}})
@@ -70,8 +69,8 @@ func decodeFor(i *Image, cmd []byte) (Command, Result) {
 		return nil, refuse(kerr.UnsupportedVersion, "%s", le.Error())
 	}
 	if err != nil {
-		// The cause is for a program's developer, not part of the outcome: its
-		// text comes from a library and may change.
+		// The cause is not part of the replicated result: its text comes from a library and may
+		// change.
 		return nil, refuse(kerr.InvalidRequest, "%s", ErrMalformed.Error())
 	}
 	if _, ok := c.(*InitCluster); !ok && i.clusterID == "" {
@@ -80,11 +79,11 @@ func decodeFor(i *Image, cmd []byte) (Command, Result) {
 	return c, Result{}
 }
 
-// Decide tells what a command would do to an image, without doing it, with all
-// the checks of this program's version: Apply's, and the rules about
-// configuration keys and replication factors. A proposer calls it before it
-// proposes, and it answers validate-only requests. Ids in the result are those
-// the command would get if nothing else came before it but first. Safe for concurrent use.
+// Decide returns the result that a command would have on an image, without applying it. It runs the
+// checks of Apply and this version's policy on configuration keys and replication factors.
+// Proposers call it before proposing, and it answers validate-only requests. The commands in first
+// are applied beforehand; IDs in the result assume that no other command intervenes. It is safe for
+// concurrent use.
 func Decide(i *Image, c Command, first ...Command) Result {
 	for _, f := range first {
 		d := newDraft(i)
@@ -109,15 +108,13 @@ func Decide(i *Image, c Command, first ...Command) Result {
 	return res
 }
 
-// policed is a command with rules that may change between versions of the
-// program and are therefore checked before it is proposed, not by Apply. It
-// sees the image before and after.
+// policed is a command with rules that may change between versions and are therefore checked by
+// Decide, not by Apply. policy receives the image before and after the command.
 type policed interface {
 	policy(before, after *Image) Result
 }
 
-// draft is an image being made: a shallow copy whose parts are copied before
-// they are changed for the first time.
+// draft is an image under construction: a shallow copy whose parts are copied on first write.
 type draft struct {
 	image       Image
 	shardsOwned bool
@@ -152,15 +149,14 @@ func (d *draft) ownShards() {
 	}
 }
 
-// closePartition moves a partition from the live ones of a shard to those that
-// the shard must close.
+// closePartition moves a partition from a shard's live set to its closing set.
 func (d *draft) closePartition(shard, id uint64) {
 	s := d.shard(shard)
 	s.partitions = s.partitions.drop(id, id)
 	s.closing = s.closing.put(id, id, struct{}{})
 }
 
-// putTopic makes t the topic of its name and id.
+// putTopic stores t under its name and ID.
 func (d *draft) putTopic(t *Topic) {
 	x := &d.image.topics
 	x.byName = x.byName.put(hashString(t.Name), t.Name, t)

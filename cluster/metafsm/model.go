@@ -6,14 +6,14 @@ import (
 	"chronik/cluster/topicconfig"
 )
 
-// All values that an Image hands out are shared by every reader and by later
-// images. Never modify them, nor the slices in them.
+// All values returned by an Image are shared with other readers and with later images. Never modify
+// them or the slices in them.
 
 // TopicID is a topic's 16-byte id (KIP-516), chosen by the proposer. The zero
 // value is never a topic.
 type TopicID [16]byte
 
-// Listener is one named address at which a broker takes connections.
+// Listener is a named address at which a broker accepts connections.
 type Listener struct {
 	Name string // as in advertised.listeners, for example "INTERNAL"
 	Host string
@@ -22,29 +22,29 @@ type Listener struct {
 
 // Broker is a registered node.
 type Broker struct {
-	ID        int32  // from 1, never given to another name
+	ID        int32  // from 1, never reused for another name
 	Name      string // the stable logical name, unique
-	BootEpoch uint64 // grows with every start of the node; stale processes are told by it
+	BootEpoch uint64 // increases with every start of the node; identifies stale processes
 	Listeners []Listener
 	Rack      string
-	Fenced    bool       // not to be given leaders, replicas or clients
-	MaxLevel  uint32     // the highest level this broker's program supports
-	Cordoned  bool       // gets no new replicas, leaders or partitions until the operator says so
-	Label     string     // what people call it, if they have named it; need not be unique
-	Overrides []Override // configurations that were set while it ran, sorted by key
+	Fenced    bool       // receives no leaders, replicas or clients
+	MaxLevel  uint32     // the highest feature level that the broker's binary supports
+	Cordoned  bool       // receives no new replicas, leaders or partitions until an operator clears it
+	Label     string     // the name that an operator gave it, if any; need not be unique
+	Overrides []Override // dynamic configuration, sorted by key
 }
 
-// Override returns the value of a key that was set while the broker ran.
+// Override returns the value of a key in the broker's dynamic configuration.
 func (b *Broker) Override(key string) (string, bool) { return overrideOf(b.Overrides, key) }
 
-// ShardKind says what a shard carries.
+// ShardKind identifies what a shard holds.
 type ShardKind uint8
 
 // The kinds of shards.
 const (
-	Meta         ShardKind = iota + 1 // this machine
+	Meta         ShardKind = iota + 1 // the cluster's metadata
 	Coordination                      // partitions of internal topics
-	Data                              // everybody else's partitions
+	Data                              // partitions of all other topics
 )
 
 // String returns the kind's name for logs and tools.
@@ -64,8 +64,8 @@ func (k ShardKind) String() string {
 // Role is the part a replica plays in its shard's Raft group.
 type Role uint8
 
-// The roles. A replica joins as NonVoter and becomes Voter when it is whole
-// (R16); it is Leaving from the decision to remove it until Raft has done so.
+// The roles. A replica joins as NonVoter and becomes Voter when it has caught up (R16). It is
+// Leaving from the decision to remove it until Raft has removed it.
 const (
 	Voter Role = iota + 1
 	NonVoter
@@ -83,13 +83,12 @@ type Replica struct {
 type Shard struct {
 	ID     uint64
 	Kind   ShardKind
-	Factor int16  // wanted voters; 0 follows TargetFactor (R19)
-	Level  uint32 // what the shard's own machine may do (R5)
+	Factor int16  // desired number of voters; 0 follows TargetFactor (R19)
+	Level  uint32 // feature level of the shard's state machine (R5)
 	// Replicas are the members now; the first is the preferred leader.
 	Replicas []Replica
-	// Initial is the membership that the group was started with. A replica in
-	// it starts the group with exactly this list, whatever happened since; all
-	// others join.
+	// Initial is the membership with which the group was created. A replica in it always bootstraps
+	// the group with exactly this list, regardless of later changes; all other replicas join.
 	Initial []Replica
 
 	nextReplica uint64
@@ -133,8 +132,8 @@ func (s *Shard) Replica(node int32) (Replica, bool) {
 	return Replica{}, false
 }
 
-// Forgotten tells that a replica id was given and is no member any more. It is
-// true for ever once it is true, so an older image only knows fewer of them.
+// Forgotten reports whether a replica ID was assigned and is no longer a member. Once true it stays
+// true, so an older image can only give a false negative.
 func (s *Shard) Forgotten(replicaID uint64) bool {
 	return replicaID < s.nextReplica && !s.hasReplica(replicaID)
 }
@@ -164,7 +163,7 @@ type Partition struct {
 	EpochBase int32 // leader epoch = EpochBase + Raft term (R2)
 }
 
-// Override is one configuration key that a topic or a broker sets itself.
+// Override is a configuration key that is set on a topic or broker.
 type Override struct {
 	Key   string
 	Value string
@@ -177,18 +176,18 @@ type Topic struct {
 	// Internal topics are carried by coordination shards; clients may not
 	// produce to them.
 	Internal bool
-	// Factor is the replication factor when the topic was created. The factor
-	// in force is the number of replicas of each partition's shard.
+	// Factor is the replication factor at creation. The current factor is the number of replicas of
+	// each partition's shard.
 	Factor        int16
 	FollowsTarget bool // created with factor -1: follows the number of nodes (R19)
 	Partitions    []Partition
 	Overrides     []Override // sorted by key
-	// Config is derived from Overrides and is not part of the state: two
-	// versions of the program may see different defaults.
+	// Config is derived from Overrides and is not part of the replicated state: two versions may
+	// have different defaults.
 	Config *topicconfig.Config
 }
 
-// Override returns the value of a key that the topic sets itself.
+// Override returns the value of a key that is set on the topic.
 func (t *Topic) Override(key string) (string, bool) { return overrideOf(t.Overrides, key) }
 
 func overrideOf(os []Override, key string) (string, bool) {
@@ -209,20 +208,20 @@ func (t *Topic) OverrideMap() map[string]string {
 	return m
 }
 
-// MovePhase is how far a move of a partition between shards has come (R17).
+// MovePhase is the progress of a partition move between shards (R17).
 type MovePhase uint8
 
 // The phases of a move. After the last step the move is no longer listed.
 const (
-	MovePulling MovePhase = iota + 1 // the new shard's replicas copy ahead
-	MoveSealed                       // the old shard has fixed end offset and state
+	MovePulling MovePhase = iota + 1 // the target shard's replicas are copying the data
+	MoveSealed                       // the source shard has frozen the end offset and state
 )
 
-// Move is a partition on its way from one shard to another. It is listed under
-// the id the partition has now.
+// Move is a partition move in progress from one shard to another. It is listed under the
+// partition's current ID.
 type Move struct {
-	Partition uint64 // its id in the shard it leaves
-	NewID     uint64 // its id in the shard it goes to
+	Partition uint64 // ID in the source shard
+	NewID     uint64 // ID in the target shard
 	Topic     TopicID
 	Index     int32
 	From, To  uint64
@@ -236,7 +235,7 @@ type Feature struct {
 	Level int16
 }
 
-// Name returns what people call a role.
+// Name returns the role's display name.
 func (r Role) Name() string {
 	switch r {
 	case Voter:

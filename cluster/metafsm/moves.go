@@ -6,10 +6,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// BeginMove records the intent to move a partition to another shard (R17) and
-// gives it its id there. EpochBase is chosen by the proposer so that epoch base
-// plus the new shard's term exceeds every epoch the partition has had (R2); it
-// may be raised by AdvanceMove. Repeating the same intent does nothing.
+// BeginMove starts moving a partition to another shard (R17) and reserves its ID there. The
+// proposer chooses EpochBase so that it plus the target shard's term exceeds every epoch that the
+// partition has had (R2); AdvanceMove may raise it. Repeating the command has no effect.
 type BeginMove struct {
 	Partition uint64
 	To        uint64
@@ -53,12 +52,11 @@ func (c *BeginMove) apply(d *draft) Result {
 	return Result{Move: m}
 }
 
-// AdvanceMove takes a move to its next step: Sealed, when the old shard has
-// applied Seal, or done, when a majority of the new shard has applied Open. The
-// last step flips the partition to its new shard, id and epoch base and leaves
-// the old id to the old shard to close. EpochBase raises the one of the intent,
-// 0 keeps it. NewID says which move is meant: what was proposed for one that was
-// given up must not end a later one.
+// AdvanceMove advances a move: to MoveSealed when the source shard has applied Seal, or to
+// completion when a majority of the target shard has applied Open. Completion switches the
+// partition to its new shard, ID and epoch base, and adds the old ID to the source shard's closing
+// set. EpochBase raises the move's epoch base; 0 keeps it. NewID identifies the move, so that a
+// command for an aborted move cannot complete a later one.
 type AdvanceMove struct {
 	Partition uint64
 	Done      bool // false: sealed
@@ -113,9 +111,9 @@ func (d *draft) flip(m *Move) {
 	d.putTopic(&t)
 }
 
-// CancelMove gives a move up; the old shard must unseal, and the new one close
-// what it has of the partition. Cancelling a move that is not listed is
-// NO_REASSIGNMENT_IN_PROGRESS. NewID says which move is meant, 0 any.
+// CancelMove aborts a move. The source shard must then unseal the partition, and the target shard
+// must close its copy. It fails with NO_REASSIGNMENT_IN_PROGRESS if there is no such move. NewID
+// identifies the move; 0 matches any.
 type CancelMove struct {
 	Partition uint64
 	NewID     uint64
@@ -160,8 +158,8 @@ func (c *RestartMove) apply(d *draft) Result {
 	return (&BeginMove{Partition: m.Partition, To: m.To, EpochBase: m.EpochBase}).apply(d)
 }
 
-// endMove drops a move and leaves the id it had reserved to the new shard to
-// close, which may have opened it already.
+// endMove removes a move and adds its reserved ID to the closing set of the target shard, which may
+// already have opened it.
 func (d *draft) endMove(m *Move) {
 	at, _ := d.image.moveAt(m.Partition)
 	d.image.moves = without(d.image.moves, at)
@@ -173,8 +171,8 @@ func (d *draft) setMove(at int, m *Move) {
 	d.image.moves[at] = m
 }
 
-// ConfirmClosed tells that a shard has closed partitions; they leave its
-// Closing set. Ids that are not in it are skipped.
+// ConfirmClosed records that a shard has closed partitions and removes them from its Closing set.
+// Other IDs are ignored.
 type ConfirmClosed struct {
 	Shard      uint64
 	Partitions []uint64

@@ -20,19 +20,17 @@ type Result struct {
 	Count     int32
 	Move      *Move // BeginMove, AdvanceMove
 
-	// Stale tells that the command was planned on an image that has been
-	// overtaken: plan again on the current one and propose again. Code is then
-	// OPERATION_NOT_ATTEMPTED.
+	// Stale is set if the command was planned on an outdated image. The proposer should plan again
+	// on the current one. Code is OPERATION_NOT_ATTEMPTED.
 	Stale bool
 
-	// Err is set only if this program cannot follow the log, for example
-	// because the cluster's level was raised beyond what it supports. The
-	// caller must stop the node. It is the one field that may differ between
-	// replicas.
+	// Err is set only if this binary cannot apply the log, for example because the cluster's
+	// feature level exceeds what it supports. The caller must stop the node. It is the only field
+	// that may differ between replicas.
 	Err error
 }
 
-// OK reports whether the command holds now.
+// OK reports whether the command has taken effect, now or earlier.
 func (r *Result) OK() bool { return r.Code == 0 && r.Err == nil }
 
 func refuse(e *kerr.Error, format string, args ...any) Result {

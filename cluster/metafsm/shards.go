@@ -88,8 +88,8 @@ func (s *Shard) addVoters(i *Image, nodes []int32) Result {
 	return Result{}
 }
 
-// AddReplica adds a non-voter on a node that is not a member. On a node that is
-// one and is not leaving it does nothing and answers its replica id.
+// AddReplica adds a non-voter on a node. If the node already has a replica that is not leaving, it
+// changes nothing and returns that replica's ID.
 type AddReplica struct {
 	Shard uint64
 	Node  int32
@@ -123,8 +123,8 @@ func (c *AddReplica) apply(d *draft) Result {
 	return Result{ShardID: c.Shard, ReplicaID: r.ReplicaID}
 }
 
-// SetReplicaRole promotes a non-voter that is whole (R16), or marks a replica
-// as Leaving. The last voter cannot leave and a leaving replica cannot return.
+// SetReplicaRole promotes a caught-up non-voter (R16), or marks a replica as Leaving. The last
+// voter cannot leave, and a leaving replica cannot return.
 type SetReplicaRole struct {
 	Shard     uint64
 	ReplicaID uint64
@@ -189,8 +189,8 @@ func (c *PreferReplica) apply(d *draft) Result {
 	return Result{ShardID: c.Shard, ReplicaID: c.ReplicaID}
 }
 
-// RemoveReplica forgets a leaving replica that Raft has removed. Its id is
-// never given again. An unknown id of a known shard is OK: it is gone.
+// RemoveReplica deletes a leaving replica that Raft has removed. Its ID is never reused. It
+// succeeds if the shard no longer has the replica.
 type RemoveReplica struct {
 	Shard     uint64
 	ReplicaID uint64
@@ -217,20 +217,20 @@ func (c *RemoveReplica) apply(d *draft) Result {
 	return Result{ShardID: c.Shard}
 }
 
-// RecoverRaise is the usual raise of epoch bases by RecoverShard: more terms
-// than the lost replicas can have seen without those that are left.
+// RecoverRaise is the default amount by which RecoverShard raises epoch bases. It exceeds the
+// number of terms that the lost replicas can have reached without the survivors.
 const RecoverRaise = 1 << 16
 
-// RecoverShard gives a shard that lost its majority a new membership under new
-// replica ids and raises the epoch base of all its partitions (R20), so that
-// clients leave whoever they followed. The result names the first new replica.
+// RecoverShard gives a shard that has lost quorum a new membership with new replica IDs. It raises
+// the epoch base of all its partitions (R20), so that clients abandon the old leaders. The result
+// holds the first new replica ID.
 type RecoverShard struct {
 	Shard uint64
 	Nodes []int32
 	Raise int32 // added to every epoch base, at least 1
-	// From is the replica whose data the shard goes on with. If it is no member
-	// any more the command is refused with RESOURCE_NOT_FOUND: of two survivors
-	// only one can be taken. 0 asks for no check.
+	// From is the replica whose data the shard continues with. If it is no longer a member, the
+	// command fails with RESOURCE_NOT_FOUND, so that only one of two survivors can be chosen. 0
+	// skips the check.
 	From uint64
 }
 
@@ -266,8 +266,7 @@ func (c *RecoverShard) apply(d *draft) Result {
 	return res
 }
 
-// raiseEpochs adds to the epoch base of every partition in a shard and of every
-// partition on its way there.
+// raiseEpochs raises the epoch base of every partition in a shard and of every move from or to it.
 func (d *draft) raiseEpochs(s *Shard, raise int32) Result {
 	changed := make(map[TopicID]*Topic) // lookup only: order comes from sorted ids
 	for _, id := range slices.Sorted(s.Partitions()) {
@@ -299,8 +298,8 @@ func (d *draft) raiseEpochs(s *Shard, raise int32) Result {
 	return Result{ShardID: s.ID}
 }
 
-// RetireShard forgets a shard that carries nothing and has nothing to close
-// (R18). Retiring an unknown shard is OK.
+// RetireShard deletes an empty shard that has no partitions left to close (R18). It succeeds if the
+// shard does not exist.
 type RetireShard struct{ Shard uint64 }
 
 func (c *RetireShard) kind() Kind { return KindRetireShard }
@@ -321,7 +320,8 @@ func (c *RetireShard) apply(d *draft) Result {
 	return Result{ShardID: c.Shard}
 }
 
-// SetShardLevel raises what a shard's own machine may do (R5). It never falls.
+// SetShardLevel raises the feature level of a shard's state machine (R5). The level never
+// decreases.
 type SetShardLevel struct {
 	Shard uint64
 	Level uint32

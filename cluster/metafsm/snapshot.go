@@ -29,7 +29,7 @@ const (
 	digestBytes    = 8
 )
 
-// SnapshotError tells that a snapshot is damaged. Nothing was restored.
+// SnapshotError reports a corrupt snapshot. Nothing was restored.
 type SnapshotError struct{ Err error }
 
 // Error returns the cause with its context.
@@ -60,9 +60,8 @@ func (i *Image) Digest() uint64 {
 	return binary.BigEndian.Uint64(b[len(b)-digestBytes:])
 }
 
-// Restore replaces the state by that of a snapshot. On error the state is
-// unchanged: a *SnapshotError for damage, a *LevelError if the snapshot needs a
-// newer program.
+// Restore replaces the state with that of a snapshot. On error the state is unchanged. It returns a
+// *SnapshotError if the snapshot is corrupt and a *LevelError if it needs a newer binary.
 func (m *Machine) Restore(snapshot []byte) error {
 	i, err := decodeSnapshot(snapshot, m.max)
 	if err != nil {

@@ -9,13 +9,13 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// Error is a refusal with its Kafka error code.
+// Error is a rejected request with its Kafka error code.
 type Error struct {
 	Code    int16
 	Message string // a sentence for the client
 }
 
-// Error returns the sentence.
+// Error returns the message.
 func (e *Error) Error() string { return e.Message }
 
 func refuse(k *kerr.Error, format string, args ...any) *Error {
@@ -27,22 +27,22 @@ type Request struct {
 	Partitions int   // ignored if Manual is given
 	Factor     int16 // as requested: -1 follows the number of nodes (R19)
 	Internal   bool  // carried by coordination shards
-	// Manual lists, per partition, the broker ids that shall have it, the
-	// preferred leader first. Nil leaves it to placement.
+	// Manual lists the broker IDs of each partition, preferred leader first. nil lets placement
+	// choose.
 	Manual [][]int32
 }
 
-// Plan is where new partitions go. NewShards are to be committed first, in
-// order; if one is answered as stale, plan again.
+// Plan assigns new partitions to shards. Commit NewShards first, in order; if one is rejected as
+// stale, plan again.
 type Plan struct {
 	NewShards     []metafsm.CreateShard
 	Shards        []uint64 // by partition
-	Factor        int16    // as served
+	Factor        int16    // the effective factor
 	FollowsTarget bool
 }
 
-// Planner places the partitions of one request, which may create many topics:
-// it remembers what it has placed. Not safe for concurrent use.
+// Planner places the partitions of one request, which may create many topics, and accounts for its
+// earlier placements. It is not safe for concurrent use.
 type Planner struct {
 	image     *metafsm.Image
 	params    Params
@@ -51,7 +51,7 @@ type Planner struct {
 	nextShard uint64
 }
 
-// slot is a shard that partitions can go to.
+// slot is a candidate shard for partitions.
 type slot struct {
 	id      uint64
 	kind    metafsm.ShardKind
@@ -140,8 +140,8 @@ func tooMany() error {
 	return refuse(kerr.PolicyViolation, "A topic can have at most %d partitions.", metafsm.MaxPartitions)
 }
 
-// Grow places the partitions that a topic needs to have count in all. The
-// errors are those of Topic; a count that is no growth is INVALID_PARTITIONS.
+// Grow places the partitions that bring a topic to count in total. It returns the errors of Topic,
+// and INVALID_PARTITIONS if count is not an increase.
 func (pl *Planner) Grow(t *metafsm.Topic, count int, manual [][]int32) (Plan, error) {
 	missing := count - len(t.Partitions)
 	if missing < 1 {
@@ -201,10 +201,9 @@ func (pl *Planner) fork() *Planner {
 	return &c
 }
 
-// spread places n partitions on the shards of the right kind and factor: each
-// goes where the topic has fewest partitions, counted by shard and then by
-// leading node, and among those where fewest partitions are in all, and among
-// those to the lowest id.
+// spread places n partitions on shards of the right kind and factor. Each goes to the shard with
+// the fewest partitions of this topic. Ties are broken by the topic's partitions on the leading
+// node, then by the shard's total partitions, then by the lowest ID.
 func (pl *Planner) spread(plan *Plan, kind metafsm.ShardKind, n int, existing []metafsm.Partition) error {
 	candidates, err := pl.candidates(plan, kind, n)
 	if err != nil {
@@ -239,9 +238,8 @@ func (pl *Planner) spread(plan *Plan, kind metafsm.ShardKind, n int, existing []
 	return nil
 }
 
-// candidates returns the shards that can take the partitions, and makes some if
-// there are none. Internal topics go to whatever coordination shards there are:
-// they follow the target factor together.
+// candidates returns the shards that can take the partitions, and plans new ones if there are none.
+// Internal topics may use any coordination shard, since all of those follow the target factor.
 func (pl *Planner) candidates(plan *Plan, kind metafsm.ShardKind, n int) ([]*slot, error) {
 	fits := func(s *slot) bool {
 		return s.kind == kind && len(s.nodes) > 0 && (kind == metafsm.Coordination || s.factor == plan.Factor)
@@ -272,7 +270,7 @@ func prefer(in []*slot, keep func(*slot) bool) []*slot {
 	return in
 }
 
-// createUsual makes the shards that every cluster has.
+// createUsual plans the default shards that every cluster has.
 func (pl *Planner) createUsual(plan *Plan, kind metafsm.ShardKind) error {
 	if pl.layout.usable() == 0 {
 		return pl.tooFew(plan)
@@ -285,9 +283,8 @@ func (pl *Planner) createUsual(plan *Plan, kind metafsm.ShardKind) error {
 	return nil
 }
 
-// createLeaders makes shards of an unusual factor for n partitions, so that they spread
-// over the nodes: each node that leads none of those that there are gets one, as long as
-// there are partitions for them.
+// createLeaders plans shards with a non-default factor so that n partitions spread over the nodes.
+// Each node that leads no such shard gets one, as long as partitions remain.
 func (pl *Planner) createLeaders(plan *Plan, kind metafsm.ShardKind, n int, have []*slot) error {
 	if int(plan.Factor) > pl.layout.usable() {
 		return pl.tooFew(plan)
@@ -326,8 +323,7 @@ func filter(in []*slot, keep func(*slot) bool) []*slot {
 	return out
 }
 
-// create plans a new shard. Only shards that requests ask for beyond the usual
-// ones can reach the limit.
+// create plans a new shard. MaxShards applies only to shards created on request.
 func (pl *Planner) create(plan *Plan, c metafsm.CreateShard) error {
 	if c.Factor != 0 && len(pl.shards) >= pl.params.MaxShards {
 		return refuse(kerr.PolicyViolation, "The request needs another shard, but the cluster already has %d and the limit is %d.", len(pl.shards), pl.params.MaxShards)
@@ -366,10 +362,9 @@ func (pl *Planner) manual(plan *Plan, kind metafsm.ShardKind, lists [][]int32) e
 	return nil
 }
 
-// Reassign plans where a partition goes that is to have exactly these brokers,
-// preferred leader first: to the shard that it is in if that has them, unless
-// another one with them is led by the first. The errors are those of Topic for
-// manual assignments.
+// Reassign plans the shard for a partition that must be on exactly these brokers, preferred leader
+// first. The partition stays in its shard if that has these brokers, unless only another shard with
+// them has the requested leader. It returns the errors of Topic for manual assignments.
 func (pl *Planner) Reassign(t *metafsm.Topic, p metafsm.Partition, list []int32) (Plan, error) {
 	if err := pl.checkList(int(p.Index), list, len(list)); err != nil {
 		return Plan{}, err
@@ -382,7 +377,7 @@ func (pl *Planner) Reassign(t *metafsm.Topic, p metafsm.Partition, list []int32)
 	return pl.place(Plan{Factor: int16(len(list))}, kind, 1, [][]int32{list}, nil) //nolint:gosec // at most the number of brokers
 }
 
-// has tells if exactly these brokers have the shard.
+// has reports whether the shard's replicas are on exactly these brokers.
 func (s *slot) has(list []int32) bool {
 	return int(s.factor) == len(list) && slices.Equal(slices.Sorted(slices.Values(s.nodes)), slices.Sorted(slices.Values(list)))
 }

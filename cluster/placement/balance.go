@@ -59,7 +59,7 @@ type hop struct {
 }
 
 // improve moves one preference from a node that has two more than another to
-// that one, if need be through nodes between, and tells if it could.
+// that one, if need be through nodes between, and reports whether it could.
 func (b *balance) improve() bool {
 	count := make(map[int32]int)
 	for _, n := range b.first {

@@ -17,7 +17,7 @@ type Evacuation struct {
 	// Commands are to be proposed now, in order. What they do is in Steps.
 	Commands []metafsm.Command
 	Steps    []string
-	// Waiting says what is under way, a sentence for each shard.
+	// Waiting says what is in progress, a sentence for each shard.
 	Waiting []string
 	// Refused says why the node cannot leave a shard, empty if it can. Nothing
 	// is to be proposed then.
@@ -112,7 +112,7 @@ func (e *evacuation) candidate(s *metafsm.Shard) *node {
 	return e.layout.next(s.Kind, stayingWithout(s, e.node), append(taken(s), e.node), false)
 }
 
-// refuse tells if the member may not leave, and notes why.
+// refuse reports whether the member may not leave, and notes why.
 func (e *evacuation) refuse(s *metafsm.Shard, r metafsm.Replica) bool {
 	if r.Role != metafsm.Voter {
 		return false

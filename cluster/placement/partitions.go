@@ -144,13 +144,13 @@ func (b *partitionBalance) add(s *loaded, bytes, partitions int64) {
 	b.count[s.kind][s.nodes[0]] += partitions
 }
 
-// even tells if no live node has much more or less than the mean.
+// even reports whether no live node has much more or less than the mean.
 func (b *partitionBalance) even() bool {
 	return b.within(b.stored, evenBytes) && b.within(b.leads, evenBytes) &&
 		b.within(b.count[metafsm.Data], 1) && b.within(b.count[metafsm.Coordination], 1)
 }
 
-// within tells if the live nodes in load are no further off their mean than they may
+// within reports whether the live nodes in load are no further off their mean than they may
 // be, and that is at least least.
 func (b *partitionBalance) within(load map[int32]int64, least int64) bool {
 	var nodes []int64

@@ -7,8 +7,7 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// Params are the numbers that placement works with. The zero value of a field
-// stands for its default.
+// Params configure placement. A zero field means its default.
 type Params struct {
 	// DataShardsPerNode is how many data shards each live node should lead.
 	// More shards use more cores, fewer make bigger commits. Default 4.
@@ -16,11 +15,11 @@ type Params struct {
 	// CoordinationShards is how many shards carry the internal topics, at most
 	// one for each live node. Default 4.
 	CoordinationShards int
-	// MetaVoters is the most voters of the metadata shard; all other nodes have
-	// a non-voting replica. Default 5.
+	// MetaVoters is the maximum number of voters of the metadata shard; all other nodes have a
+	// non-voting replica. Default 5.
 	MetaVoters int
-	// MaxShards bounds the shards that requests can cause by asking for replica
-	// sets that no shard has. Default 1024.
+	// MaxShards limits the shards that requests can create by asking for replica sets that no shard
+	// has. Default 1024.
 	MaxShards int
 }
 
@@ -32,12 +31,11 @@ func (p *Params) EnsureDefaults() {
 	p.MaxShards = cmp.Or(p.MaxShards, 1024)
 }
 
-// MissingShards returns the shards to create so that each node can lead its share
-// (R18). One that is away counts if it has a share to return to; a newcomer that went
-// away before it got one gets it when it is back, since now others would. A new shard is
-// led by the node that leads fewest, so that a newcomer is in the replica sets made for
-// it. Shards with a fixed factor were made on request and do not count. The commands are
-// to be proposed in order.
+// MissingShards returns the shards to create so that each node can lead its share (R18). A fenced
+// node counts only if it already has replicas; a new node that was fenced before it got any gets
+// its share when it returns, because other nodes would get it now. A new shard is led by the node
+// with the fewest leaderships, so a new node is a member of the shards created for it. Shards with
+// a fixed factor were created on request and do not count. Propose the commands in order.
 func MissingShards(i *metafsm.Image, p Params) []metafsm.CreateShard {
 	p.EnsureDefaults()
 	l := newLayout(i)
@@ -76,17 +74,16 @@ func (l *layout) missing(i *metafsm.Image, p Params, kind metafsm.ShardKind, fir
 	return out
 }
 
-// hasShare tells if a node has a replica of a shard that carries clients' data.
+// hasShare reports whether a node has a replica of a shard that carries clients' data.
 func hasShare(i *metafsm.Image, node int32) bool {
 	return slices.ContainsFunc(i.Shards(), func(s *metafsm.Shard) bool {
 		return s.Kind != metafsm.Meta && slices.Contains(stayingNodes(s), node)
 	})
 }
 
-// MissingReplicas returns the replicas to add so that every shard has the
-// members it wants: its factor, or the target factor if it follows it (R19);
-// the metadata shard wants one on every live node. Members on fenced nodes
-// count: replacing them is a decision of its own.
+// MissingReplicas returns the replicas to add so that every shard reaches its factor, or the target
+// factor if it follows that (R19). The metadata shard needs a replica on every live node. Members
+// on fenced nodes count, because replacing them is a separate decision.
 func MissingReplicas(i *metafsm.Image) []metafsm.AddReplica {
 	l := newLayout(i)
 	var out []metafsm.AddReplica
@@ -112,8 +109,8 @@ func MissingReplicas(i *metafsm.Image) []metafsm.AddReplica {
 	return out
 }
 
-// SpareShards returns the shards that were made on request, for a replica set or
-// factor that no other had, and carry nothing now (R18).
+// SpareShards returns the empty shards that were created on request, for a replica set or factor
+// that no other shard had (R18).
 func SpareShards(i *metafsm.Image) []uint64 {
 	var out []uint64
 	for _, s := range i.Shards() {
@@ -125,14 +122,14 @@ func SpareShards(i *metafsm.Image) []uint64 {
 	return out
 }
 
-// MayGrow tells if shards and replicas can be made now. While nodes are away or
-// cordoned, shards would be born without the replicas that the cluster promises.
+// MayGrow reports whether enough nodes are usable to create shards and replicas. With too many
+// fenced or cordoned nodes, new shards would be under-replicated.
 func MayGrow(i *metafsm.Image) bool {
 	return newLayout(i).usable() >= int(metafsm.TargetFactor(len(i.Brokers())))
 }
 
-// ReplacementComing tells if a member of a shard that is to leave will have a
-// successor: a non-voter on a live node, or one that is about to be added.
+// ReplacementComing reports whether a leaving member of a shard will be replaced: by a non-voter on
+// a live node, or by one that is about to be added.
 func ReplacementComing(i *metafsm.Image, s *metafsm.Shard) bool {
 	for _, r := range s.Replicas {
 		if b := i.Broker(r.NodeID); r.Role == metafsm.NonVoter && b != nil && !b.Fenced && !b.Cordoned {
@@ -142,7 +139,8 @@ func ReplacementComing(i *metafsm.Image, s *metafsm.Shard) bool {
 	return MayGrow(i) && slices.ContainsFunc(MissingReplicas(i), func(r metafsm.AddReplica) bool { return r.Shard == s.ID })
 }
 
-// AbsentSuccessor returns a node that is away and is to get a vote in a shard with records, 0 for none.
+// AbsentSuccessor returns a fenced node whose replica of a data or coordination shard is waiting
+// for promotion, or 0.
 func AbsentSuccessor(i *metafsm.Image, s *metafsm.Shard) int32 {
 	for _, r := range s.Replicas {
 		if b := i.Broker(r.NodeID); s.Kind != metafsm.Meta && r.Role == metafsm.NonVoter && b != nil && b.Fenced && !b.Cordoned {
@@ -163,8 +161,8 @@ func WantedVoters(i *metafsm.Image, s *metafsm.Shard, p Params) int {
 		return int(effectiveFactor(s, nodes))
 	}
 	wanted := rackSafeVoters(i, oddVoters(nodes, p))
-	// Votes are added for nodes that are there. One that is away may be a former self of
-	// another, and with each of these a majority would take more of those that live.
+	// Add votes only for live nodes. A fenced broker may be a previous incarnation of another, and
+	// counting it would raise the number of live nodes that a quorum needs.
 	live := 0
 	for _, b := range i.Brokers() {
 		if !b.Fenced {
@@ -182,9 +180,9 @@ func oddVoters(nodes int, p Params) int {
 	return n
 }
 
-// effectiveFactor returns the number of replicas that a shard is to have in a
-// cluster with this number of registered brokers. Fenced ones count: a node
-// that is away for a while must not lower what the cluster promises.
+// effectiveFactor returns the number of replicas that a shard should have with this number of
+// registered brokers. Fenced brokers count: a temporarily unreachable node must not lower the
+// replication factor.
 func effectiveFactor(s *metafsm.Shard, registered int) int16 {
 	if s.Factor == 0 {
 		return metafsm.TargetFactor(registered)
@@ -218,7 +216,7 @@ func taken(s *metafsm.Shard) []int32 {
 	return out
 }
 
-// layout counts what each live node carries.
+// layout counts the replicas and leaderships of each live node.
 type layout struct {
 	image      *metafsm.Image
 	nodes      []*node // live ones, sorted by id
@@ -255,7 +253,7 @@ func newLayout(i *metafsm.Image) *layout {
 	return l
 }
 
-// usable returns the number of live nodes that may get something new.
+// usable returns the number of live nodes that are not cordoned.
 func (l *layout) usable() int {
 	count := 0
 	for _, n := range l.nodes {
@@ -266,7 +264,7 @@ func (l *layout) usable() int {
 	return count
 }
 
-// mayGet tells if a node lives and may get something new.
+// mayGet reports whether a node is live and not cordoned.
 func (l *layout) mayGet(id int32) bool {
 	n := l.node(id)
 	return n != nil && !n.cordoned
@@ -280,8 +278,8 @@ func (l *layout) node(id int32) *node {
 	return l.nodes[at]
 }
 
-// pick returns the nodes of a new shard, the leader first, and counts them. Those in
-// notFirst are not to lead it; without any other node there is none.
+// pick returns the nodes of a new shard, leader first, and adds them to the layout. Nodes in
+// notFirst cannot be the leader; if no other node can, the result is empty.
 func (l *layout) pick(kind metafsm.ShardKind, factor int, notFirst []int32) []int32 {
 	var set []int32
 	for len(set) < factor {

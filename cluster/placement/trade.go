@@ -2,15 +2,15 @@ package placement
 
 import "math"
 
-// trade is a large partition for several small ones: between a node that leads many small ones and one
-// that leads few large ones no single move helps, since it makes either the bytes or the
-// numbers worse.
+// trade swaps one large partition for several small ones. Between a node that leads many small
+// partitions and one that leads few large ones, every single move worsens the balance of either
+// bytes or counts.
 type trade struct {
 	large, small *loaded // the shards that have them
 	number       int     // of the small ones, which are the first in small.parts
 }
 
-// tradeMost is how many partitions one trade moves: all of them have to be on their way at once.
+// tradeMost limits the partitions of one trade, because they must all move concurrently.
 const tradeMost = 8
 
 // bestTrade returns the trade that lowers the sum of squares the most.
@@ -31,7 +31,7 @@ func (b *partitionBalance) bestTrade() (best trade, ok bool) {
 	return best, ok
 }
 
-// tryTrade finds the number of small partitions that are worth the other shard's largest one.
+// tryTrade finds the best number of small partitions to swap for the other shard's largest one.
 func (b *partitionBalance) tryTrade(small, large *loaded) (number int, gain float64) {
 	before := b.squares(small, large)
 	shift := func(bytes, partitions int64) {

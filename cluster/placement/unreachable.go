@@ -6,11 +6,11 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// ReplaceIdle returns the next command on the way to where no shard has a member on a node
-// that is away for long if nothing is lost with it: a replica that does not vote yet, or one of
-// a shard that carries nothing. What else is on such a node is worth waiting for, and its
-// replacement a decision of the operator's. away tells of a node if it is. nil means
-// that there is nothing to do, or no live node that can take the place.
+// ReplaceIdle returns the next command that moves an expendable replica off a node that has been
+// unreachable for long: a non-voter, or a replica of an empty shard. Other replicas are worth
+// waiting for, and replacing them is the operator's decision. away reports whether a fenced node
+// has been unreachable long enough. The result is nil if there is nothing to do or no live node can
+// take the replica.
 func ReplaceIdle(i *metafsm.Image, away func(*metafsm.Broker) bool) metafsm.Command {
 	if !MayGrow(i) {
 		return nil
@@ -32,14 +32,14 @@ func ReplaceIdle(i *metafsm.Image, away func(*metafsm.Broker) bool) metafsm.Comm
 	return nil
 }
 
-// isSteady tells if the cluster chooses a shard's members, and none of them leaves.
+// isSteady reports whether the cluster chooses a shard's members and none of them is leaving.
 func isSteady(s *metafsm.Shard) bool {
 	return s.Kind != metafsm.Meta && s.Factor == 0 && !slices.ContainsFunc(s.Replicas, func(r metafsm.Replica) bool { return r.Role == metafsm.Leaving })
 }
 
-// Surplus returns the commands by which successors leave that nobody needs: their shards carry
-// nothing, and the node that was away has returned in the middle of its replacement. A rebalance
-// looks the same between its two commands, so they must have stood for a while.
+// Surplus returns commands that remove unneeded replacement replicas: their shards are empty, and
+// the unreachable node returned during its replacement. A rebalance looks the same between its two
+// commands, so the caller must wait until the result has persisted.
 func Surplus(i *metafsm.Image) (out []metafsm.SetReplicaRole) {
 	if !MayGrow(i) {
 		return nil
@@ -78,13 +78,13 @@ func (l *layout) replaceIdle(i *metafsm.Image, s *metafsm.Shard, r metafsm.Repli
 	return nil
 }
 
-// isUnused tells if a shard carries nothing, and nothing is on its way to it.
+// isUnused reports whether a shard is empty and is not the target of a move.
 func isUnused(i *metafsm.Image, s *metafsm.Shard) bool {
 	return s.NumPartitions() == 0 && s.NumClosing() == 0 &&
 		!slices.ContainsFunc(i.Moves(), func(m *metafsm.Move) bool { return m.To == s.ID })
 }
 
-// surplus returns a member that a shard without data has beyond those that vote and live.
+// surplus returns an excess non-voter of an empty shard whose members are all live.
 func (l *layout) surplus(i *metafsm.Image, s *metafsm.Shard) (r metafsm.Replica, ok bool) {
 	at := slices.IndexFunc(s.Replicas, func(r metafsm.Replica) bool { return r.Role == metafsm.NonVoter })
 	if at < 0 || s.Voters() < int(effectiveFactor(s, l.registered)) || !isUnused(i, s) {

@@ -2,12 +2,10 @@ package placement
 
 import "chronik/cluster/metafsm"
 
-// ReplaceVoter returns the command that has a voter of the metadata shard leave
-// because its node is away for too long, nil if there is none to give up: a live
-// node must follow and can take its place, a majority of the voters must be there,
-// and nobody else may be leaving. away tells of a fenced node if it is. The nodes
-// that lead do the rest (see actors/control/membership): the successor votes before the
-// member goes.
+// ReplaceVoter returns a command that marks a metadata voter as leaving because its node has been
+// unreachable for too long, or nil. It requires a non-voter on a live node as the replacement, a
+// live majority of voters, and no other leaving member. away reports whether a fenced node has been
+// unreachable long enough. The shard's leader does the rest (see actors/control/membership).
 func ReplaceVoter(i *metafsm.Image, away func(*metafsm.Broker) bool) *metafsm.SetReplicaRole {
 	l := newLayout(i)
 	for _, s := range i.Shards() {
@@ -36,6 +34,7 @@ func ReplaceVoter(i *metafsm.Image, away func(*metafsm.Broker) bool) *metafsm.Se
 	return nil
 }
 
-// Releases tells if a node that is stopped gives up its votes: with two nodes the other one
-// could do nothing, and there is no third one on which its replicas would be made anew.
+// Releases reports whether a stopping node gives up its votes. That applies to two-node clusters:
+// the other node would lose quorum, and there is no third node on which the replicas would be
+// recreated.
 func Releases(i *metafsm.Image) bool { return len(i.Brokers()) == 2 }

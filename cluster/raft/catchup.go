@@ -12,11 +12,9 @@ import (
 	"chronik/wal"
 )
 
-// pacedLog is the log store as Dragonboat sees it. A leader reads from it what
-// a follower lacks that is behind: each time it appends or commits something,
-// and with each answered heartbeat, it sends the next piece. Unbounded pieces
-// would take disk, network and processors from the clients, so a piece is as
-// large as [catchUpPace] permits.
+// pacedLog is the log store that Dragonboat uses. A leader reads the next batch of entries for a
+// lagging follower on every append, commit and heartbeat response. Unlimited batches would take
+// disk, network and CPU from clients, so [catchUpPace] limits their size.
 type pacedLog struct {
 	*wal.LogStore
 	host *Host
@@ -46,8 +44,8 @@ func (l *pacedLog) SaveRaftState(updates []pb.Update, worker uint64) error {
 	return l.host.deferDiskFull(l.LogStore.SaveRaftState(updates, worker))
 }
 
-// SaveSnapshots implements raftio.ILogDB. Dragonboat looks for what it takes for saved, and panics
-// without it, so that a snapshot for which there is no room counts as given up.
+// SaveSnapshots implements raftio.ILogDB. Dragonboat panics if a snapshot that it considers saved
+// is missing, so a full disk is reported as a stopped snapshot.
 func (l *pacedLog) SaveSnapshots(updates []pb.Update) error {
 	err := l.LogStore.SaveSnapshots(updates)
 	if err != nil && l.host.deferDiskFull(err) == nil {
@@ -59,8 +57,8 @@ func (l *pacedLog) SaveSnapshots(updates []pb.Update) error {
 // Close implements raftio.ILogDB.
 func (l *pacedLog) Close() error { return l.host.deferDiskFull(l.LogStore.Close()) }
 
-// IterateEntries implements raftio.ILogDB. What this replica itself has not applied
-// yet is not paced: it reads that to apply it.
+// IterateEntries implements raftio.ILogDB. Reads of entries that the local replica has yet to apply
+// are not paced.
 func (l *pacedLog) IterateEntries(ents []pb.Entry, size, shardID, replicaID, low, high, maxSize uint64) ([]pb.Entry, uint64, error) {
 	s := l.host.shard(shardID)
 	limit := maxSize
@@ -68,7 +66,7 @@ func (l *pacedLog) IterateEntries(ents []pb.Entry, size, shardID, replicaID, low
 	if paced {
 		more := l.host.catchUp(s, shardID, low, high)
 		if more == 0 {
-			return ents, maxSize + 1, nil // there is more, though not now
+			return ents, maxSize + 1, nil // more entries exist, but none may be read now
 		}
 		limit = min(maxSize, size+more)
 	}
@@ -81,38 +79,38 @@ func (l *pacedLog) IterateEntries(ents []pb.Entry, size, shardID, replicaID, low
 		l.host.pace.spend(after - size)
 	}
 	if n := uint64(len(ents) - before); n > 0 && n < high-low && after > limit {
-		// A size above maxSize tells Dragonboat that there is more. It leaves out the
-		// last entry then, which is to be none that was read.
+		// A size above maxSize tells Dragonboat that there are more entries. It then drops the last
+		// entry, so append a placeholder.
 		return append(ents, pb.Entry{}), maxSize + 1, nil
 	}
 	return ents, after, nil
 }
 
 const (
-	// catchUpPercent is how many bytes of old entries may go to followers for each
-	// hundred that are appended meanwhile. Above 100 they come nearer.
+	// catchUpPercent is the catch-up rate as a percentage of the append rate. Above 100, followers
+	// gain on the leader.
 	catchUpPercent = 150
-	// catchUpBytesPerSecond may go in any case.
+	// catchUpBytesPerSecond is the minimum catch-up rate.
 	catchUpBytesPerSecond = 16 << 20
-	// catchUpBurst bounds what may be saved up, and what goes at a time.
+	// catchUpBurst limits the accumulated budget and the size of one batch.
 	catchUpBurst = 4 << 20
-	// catchUpPiece is how much must have been saved up for a piece to go.
+	// catchUpPiece is the minimum budget for sending a batch.
 	catchUpPiece = catchUpBurst / 2
-	// catchUpWindow is how much may be on its way to a follower. What is sent beyond
-	// what links and the follower take in is lost, and all behind it with it.
+	// catchUpWindow limits the bytes in flight to a follower. A message that overflows the link or
+	// the follower is lost, which invalidates all later ones.
 	catchUpWindow = 2 * catchUpBurst
-	// catchUpIdle is how long nothing must have been appended for the pace not to
-	// hold, because no client is in the way.
+	// catchUpIdle is the time without appends after which pacing stops, because no client would be
+	// delayed.
 	catchUpIdle = time.Second
-	// catchUpStuck is how long nothing must have been committed of what is appended
-	// for the pace not to hold for a shard, because its majority needs the follower.
+	// catchUpStuck is the time without commits after which pacing stops for a shard with
+	// uncommitted entries, because its quorum needs the follower.
 	catchUpStuck = 200 * time.Millisecond
-	// catchUpFew entries are sent out of turn, and keep nobody waiting: a follower
-	// lacks so many now and then.
+	// catchUpFew is the lag, in entries, below which a shard neither waits for its turn nor delays
+	// others. Healthy followers lag this much occasionally.
 	catchUpFew = 32
-	// catchUpLook is how often appended bytes are counted.
+	// catchUpLook is the interval at which appended bytes are counted.
 	catchUpLook = 10 * time.Millisecond
-	// catchUpTurn is how long a shard that does not ask keeps others waiting.
+	// catchUpTurn is how long a shard keeps its turn after its last read.
 	catchUpTurn = 300 * time.Millisecond
 )
 
@@ -142,27 +140,25 @@ func (h *Host) appendedBytes() (sum uint64) {
 	return sum
 }
 
-// catchUpPace is what may be read of all logs for followers that are behind. It
-// serves one shard at a time, the one that lacks the fewest entries: followers of
-// all at once would hardly come nearer, and each shard that is level costs its
-// clients less.
+// catchUpPace is the node's read budget for lagging followers. It serves one shard at a time, the
+// one with the smallest lag: sharing the budget would let no follower catch up, and each shard that
+// has caught up costs its clients less.
 type catchUpPace struct {
 	mu       sync.Mutex
 	looked   time.Time
-	appended uint64    // by then
+	appended uint64    // at that time
 	since    time.Time // when appended was last seen to change
-	bytes    int64     // left; below 0 after a long entry
+	bytes    int64     // remaining budget; negative after a large entry
 	asking   map[uint64]asking
 }
 
-// asking is a shard with a follower that is behind.
+// asking is a shard with a lagging follower.
 type asking struct {
 	at    time.Time
 	lacks uint64 // entries
 }
 
-// limit returns how many bytes the next read may have of a shard of which a
-// follower lacks so many entries.
+// limit returns the maximum size of the next read for a shard whose follower lags by lacks entries.
 func (p *catchUpPace) limit(now time.Time, shardID, lacks uint64, appended func() uint64) uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -193,7 +189,7 @@ func (p *catchUpPace) limit(now time.Time, shardID, lacks uint64, appended func(
 }
 
 func (p *catchUpPace) earn(now time.Time, appended uint64) {
-	delta := int64(appended - min(appended, p.appended)) // less if another shard is led no more
+	delta := int64(appended - min(appended, p.appended)) // appended decreases when a leadership is lost
 	p.bytes = min(catchUpBurst, p.bytes+max(
 		int64(min(now.Sub(p.looked), time.Second).Seconds()*catchUpBytesPerSecond),
 		delta*catchUpPercent/100,

@@ -10,7 +10,7 @@ import (
 // the error first, but to a logger that all hosts of a process share. So each error carries the
 // callback of its host.
 
-// diskError is an error of the disk on its way through Dragonboat.
+// diskError wraps a disk error that is passed to Dragonboat.
 type diskError struct {
 	error
 	onHalt func(error)
@@ -23,8 +23,8 @@ func (e *diskError) Is(target error) bool { return e.absent && target == fs.ErrN
 // Unwrap returns the disk's own error.
 func (e *diskError) Unwrap() error { return e.error }
 
-// fromDisk marks an error that Dragonboat is about to get. Those that are answers stay as they
-// are: it compares them.
+// fromDisk wraps an error before it is passed to Dragonboat. Expected errors such as io.EOF are not
+// wrapped, because Dragonboat compares them.
 func (h *Host) fromDisk(err error) error {
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrExist) {
 		return err
@@ -32,7 +32,7 @@ func (h *Host) fromDisk(err error) error {
 	return &diskError{error: err, onHalt: h.opts.OnHalt}
 }
 
-// haltFor tells a host's owner if one of the causes of a panic is that host's disk.
+// haltFor calls OnHalt of each host whose disk error is among the causes of a panic.
 func haltFor(causes []any) {
 	for _, cause := range causes {
 		err, _ := cause.(error)

@@ -9,21 +9,19 @@ import (
 	pb "github.com/lni/dragonboat/v4/raftpb"
 )
 
-// Elections ahead of time.
+// Early elections.
 //
-// A replica that has good reason to believe that its shard has no leader need
-// not wait for its election timeout: the host lets the replica's clock run
-// ahead by handing it ticks. What follows is Raft's ordinary way with its
-// pre-vote: replicas that still hear a leader refuse, so being wrong costs
-// nothing but a round of messages. Raft's safety does not hang on clocks, and
-// nothing here or in Dragonboat uses leader leases. (TimeoutNow, the message
-// of a leadership transfer, would skip the pre-vote and could depose a
-// healthy leader; and a candidate ignores it, so it cannot be repeated.)
+// A replica with evidence that its shard has no leader need not wait for the election timeout: the
+// host advances the replica's clock by delivering extra ticks. A normal election with pre-vote
+// follows. Replicas that still hear from a leader reject the pre-vote, so a false alarm costs one
+// round of messages. Raft's safety does not depend on clocks, and neither this package nor
+// Dragonboat uses leader leases. TimeoutNow, the leadership transfer message, is unsuitable: it
+// skips the pre-vote and could depose a healthy leader, and a candidate ignores it, so it cannot be
+// retried.
 //
-// The ticks carry the tick counter by the machine's clock. Dragonboat's own
-// counter lags a little if ticks were lost under load; the next real tick
-// restores it, and meanwhile only timeouts of the replica's own requests see
-// the difference.
+// The extra ticks carry a tick count derived from the system clock. Dragonboat's own count lags
+// slightly if ticks were lost under load. The next real tick restores it, and until then only the
+// timeouts of the replica's own requests are affected.
 const (
 	campaignPauseMin = 5 * time.Millisecond
 	campaignPauseMax = 200 * time.Millisecond
@@ -31,7 +29,7 @@ const (
 	peerDownRounds = 5
 )
 
-// advance lets the clock of a local replica run ahead by n ticks.
+// advance moves the clock of a local replica forward by n ticks.
 func (h *Host) advance(shardID, replicaID uint64, n int) {
 	now := uint64(time.Since(h.started) / h.opts.Tick)
 	ms := make([]pb.Message, n)
@@ -41,15 +39,14 @@ func (h *Host) advance(shardID, replicaID uint64, n int) {
 	h.transport.deliver("", ms...)
 }
 
-// campaignTicks is how far a clock must run ahead so that it certainly passes
-// the randomized election timeout once and not twice.
+// campaignTicks is the number of ticks that passes the randomized election timeout at least once.
 func (h *Host) campaignTicks() int { return int(2*h.opts.ElectionTicks - 1) }
 
-// campaign asks a replica to stand for election until some leader is known. It may not
-// stand before it has applied what it knows to be committed, and its peers may not have
-// started yet: hence the repetition. Once it has asked for votes, the requests are
-// repeated and not the ticks: a leader elected before it has handled them would find
-// that an election timeout passed without a word from its followers, and step down.
+// campaign makes a replica campaign until a leader is known. It retries because the replica cannot
+// campaign before it has applied all committed entries, and its peers may not have started yet.
+// Once the replica has requested votes, campaign resends the requests instead of more ticks: a
+// leader that was elected before processing those ticks would see an election timeout pass without
+// responses and step down.
 func (h *Host) campaign(shardID uint64, s *shard) {
 	var asked ballot
 	s.ballot.Store(&asked)
@@ -78,7 +75,7 @@ func (h *Host) campaign(shardID uint64, s *shard) {
 	}
 }
 
-// ballot is what a replica has sent for its latest election: a request to each peer.
+// ballot holds the vote requests of a replica's latest election, one per peer.
 type ballot struct {
 	mu       sync.Mutex
 	requests []pb.Message
@@ -99,11 +96,10 @@ func (b *ballot) all() []pb.Message {
 	return slices.Clone(b.requests)
 }
 
-// PeerDown tells the host that the links have lost a peer for a reason that
-// suggests a dead process: its connections were reset or are refused.
-// Replicas here that follow a leader there campaign early, unless the peer is
-// heard of again. A peer that is merely silent needs no call: Raft's own
-// timeout is as fast. It returns at once.
+// PeerDown reports that the connections to a peer were reset or refused, which suggests that its
+// process has died. Local replicas that follow a leader on that peer campaign early, unless a
+// message from it arrives. A peer that is merely silent needs no call, because Raft's own timeout
+// is as fast. PeerDown does not block.
 func (h *Host) PeerDown(name string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -114,8 +110,8 @@ func (h *Host) PeerDown(name string) {
 	h.running.Go(func() { h.replaceLeadersAt(name) })
 }
 
-// replaceLeadersAt waits two heartbeats for a sign of life, then asks for
-// elections, a few times as long as there is neither sign nor leader.
+// replaceLeadersAt waits two heartbeats for a message from the peer and then triggers elections. It
+// repeats that up to peerDownRounds times while there is neither a message nor a new leader.
 func (h *Host) replaceLeadersAt(name string) {
 	defer func() {
 		h.mu.Lock()
@@ -153,9 +149,9 @@ type orphan struct {
 	ticks              int
 }
 
-// ledBy lists the local voters whose leader lives at a node. Of a shard's
-// remaining voters the one with the lowest id stands for election; the others
-// only give up waiting for the old leader, so that they grant the pre-vote.
+// ledBy lists the local voters whose leader is on the named node. Of a shard's remaining voters,
+// the one with the lowest ID campaigns; the others only time out the old leader, so that they grant
+// the pre-vote.
 func (h *Host) ledBy(name string) []orphan {
 	info := h.nh.GetNodeHostInfo(dragonboat.NodeHostInfoOption{SkipLogInfo: true})
 	if info == nil {
@@ -178,7 +174,7 @@ func (h *Host) ledBy(name string) []orphan {
 	return out
 }
 
-// orphaned tells if the replica still has no other leader.
+// orphaned reports whether the replica still has no new leader.
 func (h *Host) orphaned(o orphan, name string) bool {
 	s := h.shard(o.shardID)
 	if s == nil || s.damaged.Load() {

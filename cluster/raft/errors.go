@@ -13,6 +13,6 @@ var (
 	ErrTooLarge = errors.New("raft: command is too large")
 	// ErrStopped is returned by a state machine that was told to stop.
 	ErrStopped = errors.New("raft: the replica is being stopped")
-	// ErrUnknownOutcome tells that a change of members may or may not apply later.
+	// ErrUnknownOutcome means that a membership change may still be applied later.
 	ErrUnknownOutcome = errors.New("raft: outcome of the change is unknown")
 )

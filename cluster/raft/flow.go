@@ -6,49 +6,48 @@ import (
 	pb "github.com/lni/dragonboat/v4/raftpb"
 )
 
-// Flow control of followers.
+// Follower flow control.
 //
-// Raft holds in memory what a replica has not applied yet. A follower appends
-// faster than it applies while it installs a snapshot, or when its memory is
-// full and has to be written first. Dragonboat's answer to that is to have the
-// leader refuse all proposals, for ten election timeouts at least, though the
-// others have a majority without it. So its limit is off, and a full follower says
-// so in its answers to heartbeats, by the flag Reject, which has no meaning there.
-// Until one comes without the flag the leader sends it no entries.
+// Raft keeps unapplied entries in memory. A follower appends faster than it applies while it
+// installs a snapshot, or when its memory is full and must be flushed first. Dragonboat's own limit
+// makes the leader reject all proposals for at least ten election timeouts, even if the other
+// replicas form a quorum, so it is disabled. Instead, a full follower sets the otherwise unused
+// Reject flag in its heartbeat responses, and the leader sends it no entries until a response
+// arrives without the flag.
 //
-// What is not committed does not count: to become so it may need this follower.
-// Proposals that are on their way are bounded by the leader's commit queue.
+// Uncommitted entries do not count towards the limit, because committing them may need this
+// follower. The leader's commit queue bounds the proposals in flight.
 //
-// A follower whose disk is full, or nearly so, says the same, and that it is the disk
-// (noRoom). Its leader goes on with the others. If no majority has room without it, it is
-// sent entries all the same, because without them nobody could delete anything: small
-// ones only, since the commit queue refuses what clients write as long as that lasts
-// (Host.LacksRoom). Shards that take proposals from any node are small, and who proposes waits
-// until the own replica has applied the result: on a full disk that would be for ever.
+// A follower whose disk is full or nearly full sets the same flag and also diskFullIndex. The
+// leader continues with the other replicas. If no quorum has disk space without that follower, it
+// is sent entries anyway, because deleting data needs entries too. These are small, since the
+// commit queue rejects client writes in that state (Host.LacksRoom). Shards that accept proposals
+// from any node are exempt: they are small, and a proposer waits for its local replica to apply the
+// result, which would never happen on a full disk.
 
-// diskFullIndex is the log index in the answer of a follower whose disk is full. It has no meaning
-// there; programs that do not know it see a full follower.
+// diskFullIndex is the LogIndex in the heartbeat response of a follower whose disk is full. The
+// field is otherwise unused there; older versions just see a full follower.
 const diskFullIndex = 1
 
-// fullFactor is how many times Options.InFlightBytes a follower may have to apply
-// before it is full: more than what is on its way when all is well.
+// fullFactor is the multiple of Options.InFlightBytes that a follower may have unapplied before it
+// is full. It exceeds what is in flight in normal operation.
 const fullFactor = 4
 
-// reportFull adds to the answer to a heartbeat if the local replica should be sent nothing.
+// reportFull marks a heartbeat response if the local replica should be sent no entries.
 func (h *Host) reportFull(s *shard, m *pb.Message) {
 	if m.Reject = h.full(s, m.ShardID); h.opts.DiskFull() && !h.opts.ForwardProposals(m.ShardID) {
 		m.Reject, m.LogIndex = true, diskFullIndex
 	}
 }
 
-// full tells if a local replica has so much to apply that its leader should wait.
+// full reports whether a local replica has so much to apply that its leader should wait.
 func (h *Host) full(s *shard, shardID uint64) bool {
-	// What the log held at the start is applied from there, not from memory.
+	// Entries that were in the log at startup are applied from disk, not from memory.
 	after := max(s.applied(), s.found)
 	return h.opts.Log.BytesBetween(shardID, s.replicaID, after, s.committed.load()) > fullFactor*int64(h.opts.InFlightBytes)
 }
 
-// receiveFull takes from the answer to a heartbeat what the follower says of itself.
+// receiveFull processes the flow control flags of a heartbeat response.
 func (h *Host) receiveFull(s *shard, m *pb.Message, now time.Time) {
 	roomless := m.Reject && m.LogIndex == diskFullIndex
 	m.LogIndex = 0
@@ -64,14 +63,14 @@ func (h *Host) receiveFull(s *shard, m *pb.Message, now time.Time) {
 	}
 }
 
-// isStuck tells if nothing has been committed for a while of what is appended: the majority
-// needs a follower that is not sent it.
+// isStuck reports whether appended entries have stayed uncommitted for catchUpStuck, which suggests
+// that the quorum needs a follower that is being throttled.
 func (h *Host) isStuck(s *shard, shardID uint64, now time.Time) bool {
 	return now.Sub(s.committed.moved()) > catchUpStuck && h.opts.Log.LastIndex(shardID, s.replicaID) > s.committed.load()
 }
 
-// LacksRoom tells if the shard is led here and its followers have no room: no majority can
-// take more than small entries.
+// LacksRoom reports whether this node leads the shard and no quorum has disk space for more than
+// small entries.
 func (h *Host) LacksRoom(shardID uint64) bool {
 	s := h.shard(shardID)
 	if s == nil || !s.leads() {
@@ -82,28 +81,28 @@ func (h *Host) LacksRoom(shardID uint64) bool {
 	return s.scarce
 }
 
-// holdBack takes the answer of a full follower and leaves one that only shows Raft
-// that it is alive: to any other Raft would send a piece of the log. Answers for
-// which a read waits go through as they are.
+// holdBack rewrites the response of a full follower so that Raft only learns that it is alive; a
+// normal response would make Raft send entries. Responses that a read index is waiting for pass
+// unchanged.
 func (h *Host) holdBack(m *pb.Message) {
 	m.Reject = false
 	if !isPlainHeartbeat(m) {
 		return
 	}
-	// Raft is to begin again behind what the follower has, not to go on.
+	// Make Raft resume from the follower's match index.
 	h.transport.deliver("", pb.Message{Type: pb.Unreachable, ShardID: m.ShardID, To: m.To, From: m.From})
 	m.Type, m.LogIndex = pb.ReplicateResp, 0
 }
 
-// setDiskFull notes if a follower's disk is full, and tells if there is no majority without
-// such disks among the replicas that answer, and if that is new.
+// setDiskFull records whether a follower's disk is full. It returns whether the responding replicas
+// with disk space are too few for a quorum, and whether that has changed.
 func (s *shard) setDiskFull(replicaID uint64, roomless bool, now time.Time, timeout time.Duration) (scarce, changed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if f := s.match[replicaID]; f != nil {
 		f.roomless = roomless
 	}
-	any, able := false, 1 // its own disk is judged elsewhere
+	any, able := false, 1 // the leader's own disk is checked elsewhere
 	for _, f := range s.match {
 		any = any || f.roomless
 		if !f.roomless && now.Sub(f.contact) < timeout {
@@ -115,7 +114,7 @@ func (s *shard) setDiskFull(replicaID uint64, roomless bool, now time.Time, time
 	return s.scarce, s.scarce != before
 }
 
-// setFull notes what a follower has said of itself.
+// setFull records whether a follower has reported that it is full.
 func (s *shard) setFull(replicaID uint64, full bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -124,7 +123,7 @@ func (s *shard) setFull(replicaID uint64, full bool) {
 	}
 }
 
-// isFull tells if a follower is sent no entries.
+// isFull reports whether entries are withheld from a follower.
 func (s *shard) isFull(replicaID uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

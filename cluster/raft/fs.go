@@ -18,7 +18,7 @@ import (
 
 // removeUnused removes Raft's directory if the log has no replica: then it belongs to nobody,
 // and may be half made. Dragonboat writes its files in place, and a part of one, which a first
-// start leaves that was interrupted, it takes for damage for ever.
+// start leaves that was interrupted, it takes for damage indefinitely.
 func removeUnused(opts *Options) error {
 	stored, err := opts.Log.ListNodeInfo()
 	if err != nil || len(stored) > 0 {

@@ -13,7 +13,7 @@ import (
 // a write here and a wake-up there. It is short against any timeout.
 const heartbeatHold = 4 * time.Millisecond
 
-// isPlainHeartbeat tells if a message only says that a replica is alive.
+// isPlainHeartbeat reports whether a message only says that a replica is alive.
 // Heartbeats that carry a hint confirm a read, for which somebody waits.
 func isPlainHeartbeat(m *pb.Message) bool {
 	return (m.Type == pb.Heartbeat || m.Type == pb.HeartbeatResp) && m.Hint == 0 && m.HintHigh == 0

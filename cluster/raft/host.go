@@ -35,15 +35,15 @@ type Host struct {
 	metrics   *metrics
 	saves     saves
 	noRecord  atomic.Pointer[error] // see Compact
-	unsaved   atomic.Pointer[error] // see unheard
+	unsaved   atomic.Pointer[error] // see deferDiskFull
 	proposers sync.Map              // client id to *Proposer
-	ctx       context.Context       //nolint:containedctx // ends the host's own goroutines
+	ctx       context.Context       //nolint:containedctx // cancels the host's goroutines
 	cancel    context.CancelFunc
-	running   sync.WaitGroup // those of them that call nh; added to under mu, unless closed
+	running   sync.WaitGroup // the goroutines that call nh; added to under mu, unless closed
 
 	mu     sync.RWMutex // guards the rest
 	shards map[uint64]*shard
-	open   map[Stored]chan struct{} // replicas whose state machines exist; closed once those are
+	open   map[Stored]chan struct{} // replicas with an open state machine; the channel is closed with it
 	lost   map[string]struct{}      // peers whose leaders are being replaced
 	closed bool
 }
@@ -77,7 +77,7 @@ func Open(opts Options) (*Host, error) {
 	}
 	h.watchSaves()
 	nh, err := dragonboat.NewNodeHost(h.config())
-	if nh == nil && err == nil { // it has swallowed a panic of its own
+	if nh == nil && err == nil { // Dragonboat recovered from a panic of its own
 		err = errors.New("cannot be opened; see the preceding log messages for the cause")
 	}
 	if err != nil {
@@ -117,25 +117,25 @@ func (h *Host) config() config.NodeHostConfig {
 type ShardConfig struct {
 	ShardID   uint64
 	ReplicaID uint64
-	// Members are the initial replicas by node name. They are needed at the
-	// first start of an initial member and ignored later. It needs all of them,
-	// however late it is; what nodes are called that are gone does not matter.
+	// Members maps the initial replica IDs to node names. An initial member needs the complete list
+	// at its first start, however late that is; the names of nodes that have since left do not
+	// matter. Later starts ignore it.
 	Members map[uint64]string
-	// Join tells that the replica was added to a shard that exists. It must be
-	// the same at every start.
+	// Join is set if the replica was added to an existing shard. It must be the same at every
+	// start.
 	Join bool
-	// NonVoting tells that the replica was added as a non-voter. It must stay
-	// true at every start, also after the replica was promoted.
+	// NonVoting is set if the replica was added as a non-voter. It must stay set at every start,
+	// even after the replica was promoted.
 	NonVoting bool
 	// Campaign asks for an election at the first start of an initial member
 	// instead of waiting for a timeout. One member of a new shard sets it.
 	Campaign bool
 }
 
-// StartShard starts the local replica of a shard. If the disk has no room for it, it can be called
-// again. newSM is called once, before StartShard returns or soon after. The replica of a shard that began
-// with one voter asks for an election at once: if it is still the only one, it
-// would wait for a leader that cannot exist.
+// StartShard starts the local replica of a shard. It can be retried if the disk is full. newSM is
+// called once, before StartShard returns or soon after. The replica of a shard that was created
+// with one voter campaigns immediately: if it is still the only voter, it would otherwise wait for
+// a leader that cannot exist.
 func (h *Host) StartShard(cfg ShardConfig, newSM func() StateMachine) error {
 	known := h.nh.HasNodeInfo(cfg.ShardID, cfg.ReplicaID)
 	if err := cfg.validate(h.opts.NodeName, known); err != nil {
@@ -190,18 +190,18 @@ func (h *Host) StartShard(cfg ShardConfig, newSM func() StateMachine) error {
 	return nil
 }
 
-// snapshotDir is the directory that Dragonboat makes for a replica, unless it is there. It ends the
-// process if the disk has no room for that.
+// snapshotDir returns the directory that Dragonboat creates for a replica if it is missing.
+// Dragonboat terminates the process if the disk is too full for that.
 func (h *Host) snapshotDir(shardID, replicaID uint64) string {
 	const parts = 512
-	host, _ := os.Hostname() // Dragonboat has found it at the start
+	host, _ := os.Hostname() // Dragonboat resolved it at startup
 	return filepath.Join(h.opts.Dir, host, fmt.Sprintf("%020d", h.opts.DeploymentID),
 		fmt.Sprintf("snapshot-part-%d", shardID%parts), fmt.Sprintf("snapshot-%d-%d", shardID, replicaID))
 }
 
-// Staged tells if a snapshot that a replica has received lies whole on the disk. Once the state
-// machine has recovered from it, Dragonboat cuts the file off before the preamble, and panics at a
-// start whose state is older. A file that cannot be read is left for the start to report.
+// Staged reports whether a snapshot that a replica has received is complete on disk. Once the state
+// machine has recovered from it, Dragonboat truncates the file before the preamble, and panics at a
+// start with older state. An unreadable file is left for StartShard to report.
 func (h *Host) Staged(shardID, replicaID uint64) bool {
 	rec := h.opts.Log.Snapshot(shardID, replicaID)
 	if !rec.Installed {
@@ -218,7 +218,7 @@ func (h *Host) Staged(shardID, replicaID uint64) bool {
 	return string(magic[:]) == preambleMagic || err != nil && !errors.Is(err, io.EOF)
 }
 
-// admit enters a replica that is about to start.
+// admit registers a replica that is about to start.
 func (h *Host) admit(shardID uint64, s *shard) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -232,8 +232,8 @@ func (h *Host) admit(shardID uint64, s *shard) error {
 	return nil
 }
 
-// machineOpens notes that a replica has a state machine, which uses its files until
-// closed is called.
+// machineOpens records that a replica has a state machine, which uses its files until closed is
+// called.
 func (h *Host) machineOpens(shardID, replicaID uint64) (closed func()) {
 	id, done := Stored{ShardID: shardID, ReplicaID: replicaID}, make(chan struct{})
 	h.mu.Lock()
@@ -247,7 +247,7 @@ func (h *Host) machineOpens(shardID, replicaID uint64) (closed func()) {
 	}
 }
 
-// awaitClosed waits until a replica has no state machine any more.
+// awaitClosed waits until a replica's state machine is closed.
 func (h *Host) awaitClosed(ctx context.Context, id Stored) error {
 	h.mu.RLock()
 	done := h.open[id]
@@ -265,8 +265,8 @@ func (h *Host) awaitClosed(ctx context.Context, id Stored) error {
 	}
 }
 
-// machineCloses tells the host's owner of a replica that nobody has stopped: it has
-// applied its own removal.
+// machineCloses calls OnRemoved if the replica closes without having been stopped, which means that
+// it has applied its own removal.
 func (h *Host) machineCloses(shardID uint64, s *shard) {
 	h.mu.RLock()
 	removed := !h.closed && h.shards[shardID] == s
@@ -283,8 +283,8 @@ func (h *Host) shard(shardID uint64) *shard {
 	return h.shards[shardID]
 }
 
-// outgoing tells if a message of a local replica is sent. A damaged one says
-// nothing.
+// outgoing reports whether a message of a local replica should be sent. A replica that has lost
+// acknowledged entries sends nothing.
 func (h *Host) outgoing(m *pb.Message) bool {
 	s := h.shard(m.ShardID)
 	if s == nil {
@@ -307,7 +307,7 @@ func (h *Host) outgoing(m *pb.Message) bool {
 	return !s.damaged.Load()
 }
 
-// filled notes that a replica was sent a snapshot.
+// filled records that a replica was sent a snapshot.
 func (h *Host) filled(shardID, replicaID uint64) {
 	if s := h.shard(shardID); s != nil {
 		s.noteFilled(replicaID, h.opts.Log.LastIndex(shardID, s.replicaID))
@@ -329,8 +329,8 @@ func (l *listener) LeaderUpdated(info raftio.LeaderInfo) {
 	h.opts.OnLeader(out)
 }
 
-// Leader returns who leads a shard as its local replica sees it now. A leader
-// that was deposed believes in itself for up to two election timeouts.
+// Leader returns a shard's leader as the local replica currently sees it. A deposed leader can
+// consider itself leader for up to two election timeouts.
 func (h *Host) Leader(shardID, replicaID uint64) LeaderInfo {
 	info := LeaderInfo{ShardID: shardID, ReplicaID: replicaID}
 	leader, term, valid, err := h.nh.GetLeaderID(shardID)
@@ -360,11 +360,11 @@ func (h *Host) ReadIndex(ctx context.Context, shardID uint64) error {
 	}
 }
 
-// readIndexRetryAfter is how long the first question for a read index waits. Dragonboat tells
-// nobody when one is lost: on its way, or since a leader was new or has been replaced.
+// readIndexRetryAfter is the timeout of the first read index attempt. Dragonboat does not report a
+// request that was lost in transit or to a leader change.
 const readIndexRetryAfter = 250 * time.Millisecond
 
-// tryReadIndex asks once. It returns false if no answer came in time.
+// tryReadIndex makes one attempt. It returns false if there was no response in time.
 func (h *Host) tryReadIndex(ctx context.Context, shardID uint64, deadline time.Time, patience time.Duration) (bool, error) {
 	rs, err := h.nh.ReadIndex(shardID, time.Until(deadline))
 	if err != nil {
@@ -388,12 +388,13 @@ func (h *Host) tryReadIndex(ctx context.Context, shardID uint64, deadline time.T
 
 // Closing on a full disk.
 //
-// A worker that saves updates may wait for room, and Dragonboat waits for its workers when it
-// closes; an error would have it end the process. So the log waits until all replicas are stopped and
-// the transport is closed. Then it ends, and unheard tells the workers that all is well: they do
-// nothing any more but end, and no other node hears of it.
+// A worker that saves updates may be waiting for disk space. Dragonboat waits for its workers when
+// it closes, and terminates the process if a save fails. The log therefore keeps the workers
+// waiting until all replicas are stopped and the transport is closed. It then fails their saves,
+// and deferDiskFull reports success to them. That is safe because the workers only exit afterwards
+// and no message can reach another node.
 
-// deferDiskFull takes a lack of room for success and notes it for Close.
+// deferDiskFull suppresses a disk-full error and records it for Close to return.
 func (h *Host) deferDiskFull(err error) error {
 	if _, roomless := errors.AsType[*wal.DiskFullError](err); !roomless {
 		return err
@@ -402,9 +403,9 @@ func (h *Host) deferDiskFull(err error) error {
 	return nil
 }
 
-// Close stops every replica and closes the log store. Proposals still open
-// end with an unknown outcome. It may be called once. A [*wal.DiskFullError] tells that the disk had
-// no room for the last updates: nobody was told that they are durable.
+// Close stops every replica and closes the log store. Pending proposals have an unknown outcome. It
+// may be called once. A [*wal.DiskFullError] means that the last updates could not be written; they
+// were never reported as durable.
 func (h *Host) Close() error {
 	h.mu.Lock()
 	if h.closed {
@@ -416,7 +417,7 @@ func (h *Host) Close() error {
 	h.cancel()
 	h.transport.shut()
 	h.streams.close()
-	h.running.Wait() // Dragonboat does not bear calls while it closes
+	h.running.Wait() // Dragonboat must not be called while it closes
 	h.nh.Close()
 	if err := h.unsaved.Load(); err != nil {
 		return *err

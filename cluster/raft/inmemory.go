@@ -14,6 +14,6 @@ var entrySliceSize uint64
 var minEntrySliceSize uint64
 
 func init() {
-	// As many as a commit queue has under way, and room for as many again.
+	// As many as a commit queue has in progress, and room for as many again.
 	entrySliceSize, minEntrySliceSize = 32, 8
 }

@@ -7,27 +7,26 @@ import (
 	pb "github.com/lni/dragonboat/v4/raftpb"
 )
 
-// Signs of life from replicas that wait for the disk.
+// Heartbeats for replicas that are waiting for the disk.
 //
-// Dragonboat sends and answers heartbeats on the goroutines that make entries
-// durable. So an fsync that outlasts the election timeout costs all leaders of
-// the node their office, or has them step down because nobody answers. The
-// elections need more fsyncs of the same disks, and nothing is written
-// meanwhile. But the replicas live: while a write to the log takes long, the
-// host sends and answers the heartbeats itself.
+// Dragonboat sends and answers heartbeats on the goroutines that persist entries. If an fsync
+// outlasts the election timeout, every leader on the node is deposed, and leaders elsewhere may
+// step down for lack of responses. The resulting elections need more fsyncs on the same disks, and
+// nothing is written in the meantime. To avoid this, the host sends and answers heartbeats itself
+// while a log write is slow.
 //
-// A heartbeat says no more than that the sender leads in its term, and an answer
-// that the receiver lives; neither acknowledges anything. After aliveTimeouts
-// that ends, for a disk may hang, and another node then does better.
+// This is safe because a heartbeat only states that the sender leads in its term, and a response
+// that the receiver is alive; neither acknowledges entries. The host stops after aliveTimeouts,
+// because the disk may hang and another node should then take over.
 const aliveTimeouts = 3 // election timeouts
 
 // save is a write to the log that a step worker waits for.
 type save struct {
-	began atomic.Int64 // by the host's clock; 0: none
-	timer *time.Timer  // runs while it lasts
+	began atomic.Int64 // on the host's clock; 0 if no save is in progress
+	timer *time.Timer  // armed during the save
 }
 
-// saves are those of all step workers.
+// saves holds one save per step worker.
 type saves [execShards + 1]save
 
 func (h *Host) watchSaves() {
@@ -38,7 +37,7 @@ func (h *Host) watchSaves() {
 	}
 }
 
-// begin notes that a worker begins to wait.
+// begin records that a worker starts a save.
 func (h *Host) begin(worker uint64) *save {
 	s := &h.saves[worker%uint64(len(h.saves))]
 	s.began.Store(int64(time.Since(h.started)))
@@ -51,19 +50,19 @@ func (s *save) end() {
 	s.began.Store(0)
 }
 
-// alivePause is how long a write may last before the host speaks for Raft, and
-// how often it does: as often as Raft would.
+// alivePause is how long a write may last before the host sends heartbeats, and the interval
+// between them. It equals Raft's heartbeat interval.
 func (h *Host) alivePause() time.Duration { return time.Duration(h.opts.HeartbeatTicks) * h.opts.Tick }
 
-// waits tells if the save has lasted long, but not too long.
+// waits reports whether the save has lasted at least alivePause and less than aliveTimeouts
+// election timeouts.
 func (h *Host) waits(s *save) bool {
 	began := s.began.Load()
 	lasted := time.Since(h.started) - time.Duration(began)
 	return began != 0 && lasted >= h.alivePause() && lasted < aliveTimeouts*time.Duration(h.opts.ElectionTicks)*h.opts.Tick
 }
 
-// keepAlive sends the heartbeats of the replicas that lead here, again and again
-// while the save lasts.
+// keepAlive sends the heartbeats of the local leaders periodically while the save lasts.
 func (h *Host) keepAlive(s *save) {
 	if !h.waits(s) {
 		return
@@ -102,8 +101,8 @@ func (s *shard) heartbeats(shardID uint64, send func(node string, m *pb.Message)
 	}
 }
 
-// answerHeartbeats answers for the replicas whose workers wait for the disk.
-// Those that do not will answer, too.
+// answerHeartbeats responds to heartbeats while any worker is waiting for the disk. Replicas whose
+// workers are not blocked send their own responses as well.
 func (h *Host) answerHeartbeats(peer string, ms []pb.Message) {
 	waiting := false
 	for i := range h.saves {

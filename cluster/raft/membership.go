@@ -14,15 +14,14 @@ import (
 
 // Errors of membership changes and transfers.
 var (
-	// ErrNotLeader is returned for a change asked for where the shard's leader
-	// is not. Nothing was changed.
+	// ErrNotLeader is returned if the local replica is not the leader. Nothing was changed.
 	ErrNotLeader = errors.New("raft: this node does not lead the shard")
 	// ErrNoShard is returned when no replica of the shard runs here.
 	ErrNoShard = errors.New("raft: no replica of the shard is running on this node")
-	// ErrRefused is returned for a change that the members' present state does
-	// not allow, or that another change has overtaken. Nothing was changed.
+	// ErrRefused is returned if the current membership does not allow a change, or a concurrent
+	// change was applied first. Nothing was changed.
 	ErrRefused = errors.New("raft: membership change was rejected")
-	// ErrRunning is returned by RemoveData for a replica that runs.
+	// ErrRunning is returned by RemoveData for a running replica.
 	ErrRunning = errors.New("raft: replica is still running")
 )
 
@@ -30,7 +29,7 @@ var (
 type Members struct {
 	Voters    map[uint64]string // replica id to node name
 	NonVoters map[uint64]string
-	Removed   map[uint64]struct{} // ids that may not come back
+	Removed   map[uint64]struct{} // IDs that cannot be reused
 	// ChangeID is the index of the last applied change.
 	ChangeID uint64
 }
@@ -47,11 +46,10 @@ func (h *Host) Membership(ctx context.Context, shardID uint64) (Members, error) 
 	}, nil
 }
 
-// AddNonVoting adds a replica that follows without counting. Afterwards the
-// node of that name starts it with ShardConfig.Join and NonVoting. It must be
-// called where the leader is, with a deadline, and blocks the caller; so do
-// the other changes. Each of them is done if it is found done already.
-// [ErrUnknownOutcome] means that it may or may not happen yet.
+// AddNonVoting adds a non-voting replica. The named node then starts it with ShardConfig.Join and
+// NonVoting. Like the other membership changes, it must be called on the leader with a deadline,
+// blocks the caller, and succeeds if the change is already in effect. [ErrUnknownOutcome] means
+// that the change may still be applied.
 func (h *Host) AddNonVoting(ctx context.Context, shardID, replicaID uint64, node string) error {
 	if !validName(node) {
 		return fmt.Errorf("%w: %q is not a valid node name", ErrRefused, node)
@@ -64,8 +62,8 @@ func (h *Host) AddNonVoting(ctx context.Context, shardID, replicaID uint64, node
 	})
 }
 
-// Promote makes a non-voting replica a voter. The replica should be level with
-// the leader (see Progress): from here on the quorum counts it.
+// Promote makes a non-voting replica a voter. The replica should be caught up (see Progress),
+// because it counts towards the quorum from now on.
 func (h *Host) Promote(ctx context.Context, shardID, replicaID uint64) error {
 	return h.change(ctx, shardID, func(m Members, timeout time.Duration) (*dragonboat.RequestState, error) {
 		if _, ok := m.Voters[replicaID]; ok {
@@ -79,9 +77,9 @@ func (h *Host) Promote(ctx context.Context, shardID, replicaID uint64) error {
 	})
 }
 
-// RemoveReplica takes a replica, voting or not, out of its shard for good: its
-// id may not be used again. The last voter cannot be removed. The replica's
-// own node may not hear of it; StopShard and RemoveData clear up there.
+// RemoveReplica permanently removes a voter or non-voter from its shard; its ID cannot be reused.
+// The last voter cannot be removed. The replica's own node may not learn of the removal; StopShard
+// and RemoveData clean up there.
 func (h *Host) RemoveReplica(ctx context.Context, shardID, replicaID uint64) error {
 	return h.change(ctx, shardID, func(m Members, timeout time.Duration) (*dragonboat.RequestState, error) {
 		_, voter := m.Voters[replicaID]
@@ -95,8 +93,8 @@ func (h *Host) RemoveReplica(ctx context.Context, shardID, replicaID uint64) err
 	})
 }
 
-// change reads the members and asks for a change that is valid only if they
-// are still the same when it applies.
+// change reads the membership and requests a change that applies only if the membership is still
+// the same.
 func (h *Host) change(
 	ctx context.Context, shardID uint64,
 	ask func(Members, time.Duration) (*dragonboat.RequestState, error),
@@ -142,13 +140,13 @@ func (h *Host) change(
 	}
 }
 
-// nudgePause is the time between two reminders of a transfer's target.
+// nudgePause is the interval between TimeoutNow messages to the target of a transfer.
 const nudgePause = 10 * time.Millisecond
 
-// TransferLeadership asks the shard's leader, wherever it is, to hand over to
-// a voter and waits until the local replica sees that one lead, or ctx ends.
-// Raft may ignore a request (another transfer runs, the target is behind), so
-// it is repeated every election timeout. The leader drops proposals meanwhile.
+// TransferLeadership asks the shard's leader, on any node, to transfer leadership to a voter. It
+// waits until the local replica sees that voter as leader or ctx is done. Raft may ignore a request
+// (another transfer is running, the target lags), so it is repeated every election timeout. The
+// leader drops proposals during the transfer.
 func (h *Host) TransferLeadership(ctx context.Context, shardID, replicaID uint64) error {
 	s := h.shard(shardID)
 	if s == nil {
@@ -172,7 +170,7 @@ func (h *Host) TransferLeadership(ctx context.Context, shardID, replicaID uint64
 		}
 		select {
 		case <-changed:
-			ask = true // another leader, or another term of the same one, knows nothing of it
+			ask = true // a new leader or term has no pending transfer
 		case <-nudge.C:
 			h.remind(s, leader, replicaID)
 		case <-again.C:
@@ -185,11 +183,10 @@ func (h *Host) TransferLeadership(ctx context.Context, shardID, replicaID uint64
 	}
 }
 
-// remind tells the target of a transfer once more to stand for election, if the
-// local replica leads and the target holds its whole log, as Raft's leader
-// itself does only once. A target that has not applied all it knows to be
-// committed skips the election, which under load is the rule and not the
-// exception, and the shard would be without a leader for an election timeout.
+// remind resends TimeoutNow to the target of a transfer if the local replica leads and the target
+// has its whole log. Raft sends it only once, and a target that has not applied all committed
+// entries ignores it. That is the usual case under load, and would leave the shard without a leader
+// for an election timeout.
 func (h *Host) remind(s *shard, leader LeaderInfo, target uint64) {
 	if !leader.IsLocal() || h.transport.wire == nil {
 		return
@@ -203,9 +200,9 @@ func (h *Host) remind(s *shard, leader LeaderInfo, target uint64) {
 	h.transport.send(home, pb.Message{Type: pb.TimeoutNow, ShardID: leader.ShardID, From: leader.ReplicaID, To: target, Term: leader.Term})
 }
 
-// StopShard stops a local replica; [ErrNoShard] means that it does not run. What
-// it was asked and has not done ends with an unknown outcome. Its state machine is
-// closed soon after; RemoveData waits for that.
+// StopShard stops a local replica, or returns [ErrNoShard] if it is not running. Its pending
+// requests have an unknown outcome. Its state machine is closed soon after; RemoveData waits for
+// that.
 func (h *Host) StopShard(shardID, replicaID uint64) error {
 	h.mu.Lock()
 	s := h.shards[shardID]
@@ -222,11 +219,10 @@ func (h *Host) StopShard(shardID, replicaID uint64) error {
 	return nil
 }
 
-// RemoveData deletes the log of a stopped replica that is no member any more;
-// for a member it would break the shard. It waits until the replica's state machine is
-// closed, so that nothing uses the replica's files when it returns; Dragonboat's own
-// SyncRemoveData may return before. [ErrNotReady] means that ctx has ended first. The
-// replica can never be started again.
+// RemoveData deletes the log of a stopped replica that is no longer a member; deleting that of a
+// member would break the shard. It waits until the replica's state machine is closed, so that its
+// files are unused on return, which Dragonboat's SyncRemoveData does not guarantee. [ErrNotReady]
+// means that ctx was done first. The replica can never be started again.
 func (h *Host) RemoveData(ctx context.Context, shardID, replicaID uint64) error {
 	if s := h.shard(shardID); s != nil && s.replicaID == replicaID {
 		return ErrRunning
@@ -260,8 +256,8 @@ func (h *Host) Stored() ([]Stored, error) {
 	return out, nil
 }
 
-// initial returns what Dragonboat wants as initial members, which is nothing
-// for a replica that joins or was started before.
+// initial returns the initial members to pass to Dragonboat: none for a replica that joins or was
+// started before.
 func (c *ShardConfig) initial(known bool) map[uint64]string {
 	if known || c.Join {
 		return nil
@@ -269,7 +265,7 @@ func (c *ShardConfig) initial(known bool) map[uint64]string {
 	return maps.Clone(c.Members)
 }
 
-// validate reports what Dragonboat would panic on.
+// validate rejects configurations on which Dragonboat would panic.
 func (c *ShardConfig) validate(self string, known bool) error {
 	switch {
 	case c.ShardID == 0 || c.ReplicaID == 0:

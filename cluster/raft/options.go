@@ -39,19 +39,17 @@ type Options struct {
 	DeploymentID uint64
 	// Log is the node's write-ahead log. The host closes it.
 	Log *wal.LogStore
-	// Tick is the unit of every Raft timeout and what an idle shard costs; 0
-	// means 100 ms. Half of that measured the same failovers and half more
-	// processor time of an idle node: links tell of a dead process before any
-	// tick does (Host.PeerDown), and replicas on other nodes tick at other
-	// moments, so that few ticks still keep candidates apart.
+	// Tick is the unit of every Raft timeout and determines the cost of an idle shard; 0 means 100
+	// ms. A 50 ms tick measured the same failover times and 50% more CPU on an idle node: links
+	// detect a dead process before any timeout does (Host.PeerDown), and nodes tick at different
+	// moments, so few ticks still keep candidates apart.
 	Tick time.Duration
-	// ElectionTicks is the shortest election timeout: an election starts after
-	// one to two times that many ticks without a leader. It must exceed the
-	// worst fsync stall, because a blocked step worker sends no heartbeats. 0
-	// means 5. Dragonboat advises ten heartbeats and says so at each start, at the
-	// debug level. Half of that replaces a silent leader in half the time, and is safe
-	// here: an election that nobody needed ends with the pre-vote, and for a leader
-	// that waits for its disk the host sends the heartbeats (keepalive.go).
+	// ElectionTicks is the minimum election timeout: an election starts after one to two times that
+	// many ticks without a leader. It must exceed the worst fsync stall, because a blocked step
+	// worker sends no heartbeats. 0 means 5. Dragonboat recommends ten heartbeats and logs that at
+	// the debug level at each start. Five replace a silent leader in half the time and are safe
+	// here: pre-vote stops unnecessary elections, and the host sends the heartbeats of a leader
+	// that is waiting for its disk (keepalive.go).
 	ElectionTicks uint64
 	// HeartbeatTicks is the time between two heartbeats of a leader. 0 means 1: the
 	// heartbeats of all shards then leave at the same moment.
@@ -59,36 +57,34 @@ type Options struct {
 	// Wire carries frames to the other nodes. nil means a node without peers.
 	// What the others send is given to Host.Receive.
 	Wire Wire
-	// ForwardProposals tells for which shards a proposal made away from the
-	// leader is passed on to it. nil means none. It must answer the same on
-	// every node.
+	// ForwardProposals reports whether followers of a shard forward proposals to the leader. nil
+	// means never. It must return the same result on every node.
 	ForwardProposals func(shardID uint64) bool
 	// InFlightBytes is the largest sum of proposals that one shard's commit
 	// queue keeps unresolved; Dragonboat's own limits are set well above it.
 	// 0 means 8 MiB.
 	InFlightBytes uint64
 	CatchUp
-	// OnLeader is called for each change of a shard's leader as seen by the
-	// local replica. It is called on one goroutine of Dragonboat and must
-	// only hand the value over.
+	// OnLeader is called for each change of a shard's leader as seen by the local replica. It runs
+	// on a Dragonboat goroutine and must not block.
 	OnLeader func(LeaderInfo)
-	// OnRemoved is called when a local replica has applied its own removal and ended
-	// by it; no change of leaders is told for it any more. It must not wait. nil means
-	// that nobody wants to know.
+	// OnRemoved is called when a local replica has applied its own removal and stopped. No further
+	// leader changes are reported for it. It is optional and must not block.
 	OnRemoved func(shardID, replicaID uint64)
-	// Promises are what other nodes had told this one when it ran before; see [Host.Promises].
+	// Promises are the positions that other nodes acknowledged before the last shutdown; see
+	// [Host.Promises].
 	Promises []Promise
-	// OnForgotten is called when a local replica was shown to have lost entries that it had
-	// acknowledged. It is cut off. The call must not wait. nil means that nobody wants to know.
+	// OnForgotten is called when a local replica turns out to have lost entries that it had
+	// acknowledged. The replica is then isolated. It is optional and must not block.
 	OnForgotten func(shardID uint64)
-	// DiskFull tells if this node's disk is full, or nearly so: its replicas are sent
-	// nothing then, unless a majority needs them. nil means what the log says.
+	// DiskFull reports whether this node's disk is full or nearly full. Its replicas then receive
+	// no entries unless a quorum needs them. nil uses the log's disk state.
 	DiskFull func() bool
-	// OnRoom is called when [Host.LacksRoom] has changed for some shard. The call must not
-	// wait. nil means that nobody wants to know.
+	// OnRoom is called when [Host.LacksRoom] has changed for some shard. It is optional and must
+	// not block.
 	OnRoom func()
-	// OnHalt is called with an error of the disk after which Dragonboat cannot go on. If it
-	// returns, or is nil, Dragonboat panics.
+	// OnHalt is called with a disk error that is fatal to Dragonboat. If it returns, or is nil,
+	// Dragonboat panics.
 	OnHalt func(error)
 	// Logger receives Dragonboat's log lines.
 	Logger zerolog.Logger
@@ -96,16 +92,16 @@ type Options struct {
 	Registerer prometheus.Registerer
 }
 
-// CatchUp says how replicas that are behind are served.
+// CatchUp configures how lagging replicas catch up.
 type CatchUp struct {
-	// SnapshotBytesPerSecond bounds what the node sends of snapshots, all
-	// together. 0 means 32 MiB.
+	// SnapshotBytesPerSecond limits the total rate at which the node sends snapshots. 0 means 32
+	// MiB.
 	SnapshotBytesPerSecond int64
-	// RetainBytes is how much of a shard's log is kept for replicas that are
-	// away for a short while, see Host.Compact. 0 means 64 MiB; 1 means none.
+	// RetainBytes is how much of a shard's log is kept for replicas that are briefly unreachable,
+	// see Host.Compact. 0 means 64 MiB; 1 means none.
 	RetainBytes int64
-	// RetainMaxBytes is how much of a shard's log its leader keeps for
-	// replicas that answer and are behind. 0 means 1 GiB.
+	// RetainMaxBytes is how much of a shard's log the leader keeps for reachable replicas that lag.
+	// 0 means 1 GiB.
 	RetainMaxBytes int64
 }
 
@@ -172,8 +168,8 @@ func (o *Options) Validate() error {
 	return nil
 }
 
-// LeaderInfo says who leads a shard in a term, as the local replica sees it.
-// It is raised before that view is durable.
+// LeaderInfo identifies a shard's leader in a term, as the local replica sees it. It is reported
+// before that view is durable.
 type LeaderInfo struct {
 	ShardID   uint64
 	ReplicaID uint64 // the local replica
@@ -181,5 +177,5 @@ type LeaderInfo struct {
 	LeaderID  uint64 // replica id of the leader, 0 if there is none
 }
 
-// IsLocal tells if the local replica is the leader.
+// IsLocal reports whether the local replica is the leader.
 func (l LeaderInfo) IsLocal() bool { return l.LeaderID != 0 && l.LeaderID == l.ReplicaID }

@@ -6,17 +6,17 @@ import (
 	"slices"
 )
 
-// Position is how far a replica has come, as its own log says.
+// Position is a replica's progress according to its own log.
 type Position struct {
 	ShardID   uint64 `msgpack:"shard"`
 	ReplicaID uint64 `msgpack:"replica"`
-	Term      uint64 `msgpack:"term"` // in which it has voted last
+	Term      uint64 `msgpack:"term"` // the last term in which it voted
 	LastIndex uint64 `msgpack:"last"` // of its log
 }
 
-// Promise is what a replica on another node has told this one to be durable there: it has spoken in a
-// term, and its log reached so far in that term, or in any. It is true for
-// as long as that replica lives, and no other gets its id (R20).
+// Promise is the log position that a remote replica has acknowledged as durable: a term that it has
+// reached, its match index in that term, and a commit index from any term. It holds for the
+// lifetime of the replica, whose ID is never reused (R20).
 type Promise struct {
 	Node      string `json:"node"`
 	ShardID   uint64 `json:"shard"`
@@ -26,7 +26,7 @@ type Promise struct {
 	Commit    uint64 `json:"commit"`
 }
 
-// And returns what two promises of a replica say together.
+// And merges two promises of the same replica.
 func (p Promise) And(old Promise) Promise {
 	switch {
 	case p.Term > old.Term:
@@ -39,13 +39,13 @@ func (p Promise) And(old Promise) Promise {
 	return p
 }
 
-// promised notes what a replica has told. The caller holds mu.
+// promised records a position that a replica has acknowledged. The caller holds mu.
 func (s *shard) promised(replicaID uint64, p Promise) {
 	s.promises[replicaID] = p.And(s.promises[replicaID])
 }
 
-// Promises returns what other nodes have told this one, in order, with what they had told before it
-// started. To be given to its next start.
+// Promises returns the sorted positions that other nodes have acknowledged to this one, including
+// those in Options.Promises. Pass them to the next start.
 func (h *Host) Promises() []Promise {
 	all := slices.Clone(h.opts.Promises)
 	h.mu.RLock()
@@ -75,9 +75,9 @@ func (h *Host) Promises() []Promise {
 	return out
 }
 
-// Forgotten returns those of a starting peer's replicas that have promised more than
-// their logs hold now: the peer runs on an older copy of its data, and must neither vote nor
-// count.
+// Forgotten returns the replicas of a starting peer whose logs are behind positions that they had
+// acknowledged. Such a peer runs on an outdated data directory and must neither vote nor count
+// towards a quorum.
 func Forgotten(told []Promise, peer string, now []Position) []Position {
 	var out []Position
 	for _, at := range now {

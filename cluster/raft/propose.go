@@ -7,13 +7,12 @@ import (
 	"chronik/wal"
 )
 
-// Proposer sends one owner's commands to one shard.
+// Proposer sends one caller's commands to one shard.
 //
-// Commands reach Raft as messages of the local replica to itself, as a proposal
-// that a follower forwards would. Dragonboat's own way copies each command and
-// keeps a record of it, with a timer, until somebody takes the result. Here
-// nothing is kept: what is applied is reported by [StateMachine.Apply] alone, and
-// what Raft drops is seen in the update in which it says so.
+// Commands reach Raft as messages from the local replica to itself, like proposals forwarded by a
+// follower. Dragonboat's own API copies each command and tracks it, with a timer, until the result
+// is collected. A Proposer tracks nothing: [StateMachine.Apply] reports applied commands, and
+// dropped ones are read from Raft's updates.
 type Proposer struct {
 	host    *Host
 	shardID uint64
@@ -21,12 +20,12 @@ type Proposer struct {
 	onLost  func(token uint64)
 }
 
-// CommandHeader is how many bytes stand before a command in its entry: one, which is
-// 0 for Dragonboat's version 0, no compression and no session.
+// CommandHeader is the size of the header before a command in its entry. The byte is 0:
+// Dragonboat's version 0, no compression and no session.
 const CommandHeader = 1
 
-// NewCommand returns memory for a command of size bytes, to which it is to be
-// appended, behind the header that is there.
+// NewCommand returns a buffer that holds the header and has capacity for a command of size bytes.
+// The caller appends the command.
 func NewCommand(size int) []byte {
 	b := make([]byte, CommandHeader, CommandHeader+size)
 	if size >= populateBytes {
@@ -35,31 +34,29 @@ func NewCommand(size int) []byte {
 	return b
 }
 
-// populateBytes is the size from which on it pays to ask for memory as a whole.
+// populateBytes is the minimum buffer size at which prefaulting its pages pays off.
 const populateBytes = 128 << 10
 
-// NewProposer creates a proposer for an owner. onLost is told of proposals that Raft
-// has dropped here: they never reached a log. It is called by Raft's worker and must
-// only hand the value over.
+// NewProposer creates a proposer. onLost is called for proposals that the local replica dropped
+// before they reached a log. It runs on a Raft worker and must not block.
 func (h *Host) NewProposer(shardID uint64, onLost func(token uint64)) *Proposer {
 	p := &Proposer{host: h, shardID: shardID, session: h.nh.GetNoOPSession(shardID), onLost: onLost}
 	h.proposers.Store(p.session.ClientID, p)
 	return p
 }
 
-// Propose hands a command, which began as a [NewCommand], to the local replica. It
-// must not change from then on, unless there is an error: then nothing was proposed.
-// A replica that has very many messages waiting loses a proposal without a report, as
-// a network would.
+// Propose passes a command, built with [NewCommand], to the local replica. The caller must not
+// modify it afterwards, unless there is an error, in which case nothing was proposed. A replica
+// with a full message queue loses the proposal silently, as a network would.
 func (p *Proposer) Propose(token uint64, cmd []byte) error {
-	if len(cmd) > wal.MaxRecordBytes/2 { // it shares its record
+	if len(cmd) > wal.MaxRecordBytes/2 { // it shares a log record with other data
 		return ErrTooLarge
 	}
 	s := p.host.shard(p.shardID)
 	if s == nil {
 		return ErrNotReady
 	}
-	e := pb.Entry{ // a key is not 0
+	e := pb.Entry{ // a key must not be 0
 		Type: pb.EncodedEntry, Key: token + 1, ClientID: p.session.ClientID, SeriesID: p.session.SeriesID, Cmd: cmd,
 	}
 	wal.SumCommand(&e)
@@ -72,10 +69,10 @@ func (p *Proposer) Propose(token uint64, cmd []byte) error {
 	return nil
 }
 
-// Close ends the reports.
+// Close stops the calls of onLost.
 func (p *Proposer) Close() { p.host.proposers.Delete(p.session.ClientID) }
 
-// dropped tells proposers what Raft has not taken into its log.
+// dropped notifies proposers of entries that Raft did not append.
 func (h *Host) dropped(entries []pb.Entry) {
 	for i := range entries {
 		if p, ok := h.proposers.Load(entries[i].ClientID); ok && entries[i].IsProposal() {

@@ -11,30 +11,27 @@ import (
 	"chronik/wal"
 )
 
-// How much of a shard's log is kept behind its checkpoint.
+// Log retention behind a shard's checkpoint.
 //
-// A replica that is behind is served from the log as long as the log reaches
-// back far enough, else by a snapshot of all that it has not got. So
-// some of the log stays: on every replica a fixed amount, because any of them
-// may lead next, and on the leader, up to a higher limit, what the replicas
-// that answer have not got yet. A replica that is being filled, or has just
-// been, needs all that was appended since its snapshot was taken, or it would
-// have to be filled again and again; for it the limit is higher still.
+// A lagging replica catches up from the log if the log reaches back far enough, and otherwise needs
+// a snapshot. Every replica therefore keeps a fixed amount of log, because any of them may lead
+// next. The leader also keeps, up to a higher limit, the entries that reachable replicas still
+// lack. A replica that is receiving a snapshot, or has just received one, needs every entry
+// appended since the snapshot was taken or it would need one snapshot after another; for it the
+// limit is fillingFactor times higher.
 //
-// When the log's files are over their budget (R13), none of that counts but
-// the replica that is being filled.
+// When the log's files exceed their budget (R13), entries are kept only for a replica that is
+// receiving a snapshot.
 //
-// Each cut takes a snapshot record at the present index, and after a restart
-// the log begins there for Raft. So a log is cut seldom: when as much can go
-// as is kept.
+// Each compaction writes a snapshot record at the current index, and after a restart Raft's log
+// starts there. The log is therefore compacted rarely: when as much can be removed as is kept.
 const fillingFactor = 8
 
-// Compact says that the log up to index, which a durable checkpoint covers, is
-// not needed by the local replica any more, and lets go what is not kept for
-// others either; pressed tells that the log's files are over their budget. It
-// blocks until Raft has recorded that or refused it; a refusal for lack of
-// news is no error. If the disk has no room for the record, its error is returned
-// (vfs.IsFull); of calls at the same time maybe by another one.
+// Compact removes the log up to index, which a durable checkpoint must cover, except for the
+// entries that are retained for other replicas. pressed is set if the log's files exceed their
+// budget. It blocks until Raft has recorded or rejected the compaction; a rejection because nothing
+// was applied since the last one is not an error. If the disk is too full for the record, that
+// error (vfs.IsFull) is returned, possibly by a concurrent call.
 func (h *Host) Compact(ctx context.Context, shardID, index uint64, pressed bool) error {
 	s := h.shard(shardID)
 	if s == nil {
@@ -76,12 +73,11 @@ func (h *Host) Compact(ctx context.Context, shardID, index uint64, pressed bool)
 	}
 }
 
-// cutQuiet lets go of the log of a shard to which nothing was applied since
-// its last snapshot record: Raft takes no other one, so that what was kept at
-// that time would stay for ever. Raft is not told. Where it needs an entry that
-// is gone it takes that for one that it has let go itself, except when it makes
-// a cut that was requested before: it needs that cut's last entry and panics
-// without it. So this one waits for another time while such a cut is ahead.
+// cutQuiet compacts the log of a shard that has applied nothing since its last snapshot record.
+// Raft accepts no new record then, so the entries retained at that time would stay indefinitely.
+// cutQuiet bypasses Raft, which treats a missing entry as compacted, with one exception: a
+// compaction that was requested earlier panics if its last entry is missing. cutQuiet therefore
+// does nothing while such a compaction is pending.
 func (h *Host) cutQuiet(s *shard, shardID, target uint64) error {
 	log := h.opts.Log
 	upTo := min(target, log.Snapshot(shardID, s.replicaID).Index)
@@ -96,8 +92,8 @@ func (h *Host) cutQuiet(s *shard, shardID, target uint64) error {
 	return err
 }
 
-// noteCut notes that Raft was asked to cut the log at index, which it does some
-// time later, on a goroutine of its own. What is returned takes it back.
+// noteCut records that Raft was asked to compact the log at index, which it does asynchronously.
+// The returned function reverts the record.
 func (s *shard) noteCut(index uint64) (undo func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -121,7 +117,8 @@ func (s *shard) lastCut() uint64 {
 // compactTimeout bounds how long Raft may take to record a cut.
 const compactTimeout = 10 * time.Second
 
-// releasable returns up to where the log may go, 0 if it is not worth it.
+// releasable returns the index up to which the log may be compacted, or 0 if too little would be
+// removed.
 func (h *Host) releasable(s *shard, shardID, index uint64, pressed bool) uint64 {
 	log, id := h.opts.Log, s.replicaID
 	target := index
@@ -147,7 +144,7 @@ func (h *Host) releasable(s *shard, shardID, index uint64, pressed bool) uint64 
 		if over <= lowest {
 			h.metrics.compactsHeld.Inc()
 		} else if out := h.streams.sending(shardID); out != nil {
-			out.fail(errLogHeld) // Raft cuts no log while it sends
+			out.fail(errLogHeld) // Raft does not compact while it sends a snapshot
 			return 0
 		}
 		target = max(lowest, over)
@@ -161,8 +158,8 @@ func (h *Host) releasable(s *shard, shardID, index uint64, pressed bool) uint64 
 	return target
 }
 
-// lowest returns the index behind which replicas that answer need the log, and
-// if one of them is being filled.
+// lowest returns the index after which reachable replicas need the log, and whether one of them is
+// receiving or has just received a snapshot.
 func (h *Host) lowest(s *shard, shardID uint64) (index uint64, filling bool) {
 	index = math.MaxUint64
 	if out := h.streams.sending(shardID); out != nil {
@@ -171,7 +168,7 @@ func (h *Host) lowest(s *shard, shardID uint64) (index uint64, filling bool) {
 	filled := s.filledReplicas()
 	for _, p := range h.Progress(shardID) {
 		until, ok := filled[p.ReplicaID]
-		fresh := ok && p.Match < until && time.Since(p.Contact) < snapshotStallTimeout // it is silent while it installs
+		fresh := ok && p.Match < until && time.Since(p.Contact) < snapshotStallTimeout // a replica does not respond while it installs a snapshot
 		if !p.Active && !fresh {
 			continue
 		}
@@ -181,8 +178,8 @@ func (h *Host) lowest(s *shard, shardID uint64) (index uint64, filling bool) {
 	return index, filling
 }
 
-// noteFilled remembers that a replica was sent a snapshot while the log ended
-// at last: until it has come so far it counts as being filled.
+// noteFilled records that a replica was sent a snapshot when the log ended at last. The higher
+// retention limit applies until the replica reaches that index.
 func (s *shard) noteFilled(replicaID, last uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

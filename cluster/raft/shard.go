@@ -116,7 +116,7 @@ func (s *shard) view() (LeaderInfo, <-chan struct{}) {
 	return s.leader, s.changed
 }
 
-// leads tells if the local replica was last reported to lead.
+// leads reports whether the local replica was last reported to lead.
 func (s *shard) leads() bool {
 	leader, _ := s.view()
 	return leader.IsLocal()
@@ -189,7 +189,7 @@ type Progress struct {
 // with its leader: what is on its way under load.
 const LevelWithin = 256
 
-// Level tells if the replica answers and holds nearly all of the leader's log,
+// Level reports whether the replica answers and holds nearly all of the leader's log,
 // whose last entry has that index. Level replicas are the ones in sync.
 func (p Progress) Level(last uint64) bool {
 	return p.Active && p.Match > 0 && p.Match+LevelWithin >= last

@@ -19,16 +19,14 @@ type Entry struct {
 // Sync, PrepareSnapshot and RecoverFromSnapshot no two run at a time, though
 // they may be called on different goroutines.
 type StateMachine interface {
-	// Open restores the durable state and returns the index of the last entry
-	// it holds; entries up to there are not applied again. It is called once,
-	// before any other method. If the log's last snapshot record tells of an
-	// installed snapshot beyond the durable state (see [Installed]),
-	// RecoverFromSnapshot follows. Its only error is [ErrStopped], after stop
-	// was closed: Raft ends the process with a panic for any other.
+	// Open restores the durable state and returns the index of the last entry in it; entries up to
+	// that index are not applied again. It is called once, before any other method. If the log's
+	// last snapshot record refers to an installed snapshot beyond the durable state (see
+	// [Installed]), RecoverFromSnapshot follows. The only permitted error is [ErrStopped], after
+	// stop was closed; Raft panics on any other.
 	Open(stop <-chan struct{}) (applied uint64, err error)
-	// Apply applies committed entries in log order. It has no error: an entry
-	// that is refused is a result of the entry, and an I/O error must end the
-	// process through the log's fail-stop.
+	// Apply applies committed entries in log order. It returns no error: rejecting an entry is that
+	// entry's result, and an I/O error must terminate the process through the log's fail-stop.
 	Apply(entries []Entry)
 	// Sync is called after a snapshot was installed, and at other times. When
 	// it returns, everything applied that the log does not hold is durable.
@@ -36,46 +34,43 @@ type StateMachine interface {
 	// PrepareSnapshot captures the present state, to be sent to a replica that
 	// is far behind. Nothing is applied meanwhile, so it should be quick.
 	PrepareSnapshot() Snapshot
-	// RecoverFromSnapshot replaces the state by one that Snapshot.Save has
-	// written on another replica, all of which lies on the local disk. The
-	// state is durable before it returns. After a crash in the middle Open is
-	// called with what was durable, then RecoverFromSnapshot with the same
-	// bytes. It gives up with [ErrStopped] when stop is closed. Any other
-	// error ends the process.
+	// RecoverFromSnapshot replaces the state with one that Snapshot.Save wrote on another replica
+	// and that is completely on the local disk. The state is durable before it returns. After a
+	// crash during recovery, Open is called with what was durable, then RecoverFromSnapshot with
+	// the same bytes. It returns [ErrStopped] when stop is closed. Any other error terminates the
+	// process.
 	RecoverFromSnapshot(r io.Reader, stop <-chan struct{}) error
-	// Held describes what need not be sent to this replica in a snapshot, in
-	// bytes that Snapshot.LeaveOut understands, or returns nil. All of it is
-	// durable and outlives a crash until RecoverFromSnapshot has made use of it.
-	// Unlike the others it may be called at any time, by any goroutine.
+	// Held describes the data that a snapshot for this replica can omit, encoded for
+	// Snapshot.LeaveOut, or returns nil. That data must be durable and survive a crash until
+	// RecoverFromSnapshot has used it. Unlike the other methods, Held may be called at any time by
+	// any goroutine.
 	Held() []byte
 	// Close releases the state machine. No other method is called after it.
 	Close() error
 }
 
-// Snapshot is the state of a state machine at one index. It is used once, by
-// one goroutine, beside everything that happens to the state machine.
+// Snapshot is the state of a state machine at one index. It is used once, by one goroutine,
+// concurrently with the state machine.
 type Snapshot interface {
-	// LeaveOut has Save leave out what the receiver's Held described. Bytes that
-	// make no sense change nothing.
+	// LeaveOut makes Save omit the data that the receiver's Held described. Malformed input is
+	// ignored.
 	LeaveOut(held []byte)
-	// Size returns about how many bytes Save will write. It may have to look at
-	// files.
+	// Size estimates how many bytes Save will write. It may access files.
 	Size() int64
-	// Save writes the state and lets go of what was captured. Its format
-	// bears its version and checksums. It returns early, with any error, when
-	// a write fails, stop is closed or the captured state cannot be read any
-	// more; the receiver then keeps what it has, and Raft begins again later.
+	// Save writes the state, with a format version and checksums, and releases what was captured.
+	// It returns early with an error if a write fails, stop is closed or the captured state is no
+	// longer readable. The receiver then keeps its state, and Raft retries later.
 	Save(w io.Writer, stop <-chan struct{}) error
 }
 
-// onDisk presents a StateMachine to Dragonboat.
+// onDisk adapts a StateMachine to Dragonboat.
 type onDisk struct {
 	inner   StateMachine
 	shardID uint64
 	streams *streams
 	scratch []Entry
-	closing func()        // tells the host, before inner is closed
-	closed  func()        // tells it afterwards
+	closing func()        // called before inner is closed
+	closed  func()        // called after inner is closed
 	applied atomic.Uint64 // last index handed to inner
 }
 
@@ -114,8 +109,8 @@ type prepared struct {
 	state Snapshot
 }
 
-// PrepareSnapshot never fails: Dragonboat would wait for the stream's end for
-// ever.
+// PrepareSnapshot never fails, because Dragonboat would then wait indefinitely for the end of the
+// stream.
 func (s *onDisk) PrepareSnapshot() (any, error) {
 	p := &prepared{out: s.streams.begin(s.shardID)}
 	if p.out.failure() == nil {
@@ -124,12 +119,12 @@ func (s *onDisk) PrepareSnapshot() (any, error) {
 	return p, nil
 }
 
-// askFrom is the size from which on the receiver of a snapshot is asked what it
-// holds: to ask costs a padded block.
+// askFrom is the minimum snapshot size at which the sender asks what the receiver already holds.
+// Asking costs one padded block.
 const askFrom = 4 * blockBytes
 
-// SaveSnapshot fails only with an error of Dragonboat's writer. If the state
-// cannot be written, the stream has come to nothing, which its sender knows.
+// SaveSnapshot fails only with an error from Dragonboat's writer. If the state cannot be written,
+// the stream is marked as failed for its sender.
 func (s *onDisk) SaveSnapshot(ctx any, w io.Writer, stop <-chan struct{}) error {
 	p, ok := ctx.(*prepared)
 	if !ok {
@@ -141,7 +136,7 @@ func (s *onDisk) SaveSnapshot(ctx any, w io.Writer, stop <-chan struct{}) error 
 		size = p.state.Size()
 	}
 	if size >= askFrom {
-		padding = blockBytes // so that the first block goes, to which the receiver answers
+		padding = blockBytes // flushes the first block, to which the receiver responds
 	}
 	p.out.total.Store(size + int64(padding))
 	if _, err := w.Write(appendPreamble(nil, p.out.id, padding)); err != nil {
@@ -166,7 +161,7 @@ func (s *onDisk) SaveSnapshot(ctx any, w io.Writer, stop <-chan struct{}) error 
 
 func (s *onDisk) RecoverFromSnapshot(r io.Reader, stop <-chan struct{}) error {
 	select {
-	case <-stop: // the log may not know of the snapshot, see Host.unheard
+	case <-stop: // the log may not have recorded the snapshot, see Host.deferDiskFull
 		return sm.ErrSnapshotStopped
 	default:
 	}

@@ -10,39 +10,34 @@ import (
 	"time"
 )
 
-// Snapshots on their way.
+// Snapshot streams.
 //
-// A replica that lacks entries which the leader's log no longer has gets the
-// leader's state as one stream, without what it says to have. Dragonboat cuts it into blocks, its
-// chunks; they travel as frames on LaneSnapshot and are answered on
-// LaneUrgent, so that at most snapshotWindow of them are under way. The
-// receiver writes them to a file and acknowledges the snapshot's index when
-// all of it is durable, before it is installed; with what the receiver has on
-// its disk the stream is complete, so that this promise is kept whatever
-// happens to the sender.
+// A replica that needs compacted entries receives the leader's state as one stream, minus the data
+// that it already holds. Dragonboat splits the stream into chunks. They are sent on LaneSnapshot
+// and acknowledged on LaneUrgent, with at most snapshotWindow in flight. The receiver writes them
+// to a file and acknowledges the snapshot's index once the file is durable, before installing it.
+// The file and the receiver's own data are then a complete state, so the acknowledgement holds even
+// if the sender fails.
 //
-// For Dragonboat no stream ever fails. It takes a stream that fails for a
-// broken connection, and closes a circuit breaker behind which the votes and
-// heartbeats for that node wait too, for as long as their own connections
-// last. So a stream that has come to nothing is drained on the sender's side
-// and never completed on the receiver's, which keeps what it had. Raft finds
-// out with the next message and begins again. The end of a drained stream is
-// held back for a moment that grows from failure to failure.
+// Dragonboat never sees a stream fail. It would treat that as a broken connection and trip a
+// circuit breaker that also blocks votes and heartbeats to that node for as long as their
+// connections last. Instead, the sender drains a failed stream and the receiver never completes it
+// and keeps its state. Raft notices with the next message and starts again. The end of a drained
+// stream is delayed by a backoff that grows with each failure.
 const (
-	// snapshotWindow is how many chunks may be unanswered.
+	// snapshotWindow is the maximum number of unacknowledged chunks.
 	snapshotWindow = 4
-	// snapshotStallTimeout is how long a stream waits for its other end to move.
+	// snapshotStallTimeout is how long a stream waits for the other side to make progress.
 	snapshotStallTimeout = 30 * time.Second
-	// heldTimeout is how long a receiver may take to say what it has.
+	// heldTimeout is how long the sender waits for the receiver to report what it holds.
 	heldTimeout = 10 * time.Second
-	// maxOutgoing bounds the streams that are sent at the same time. One after
-	// the other they end earlier, so that less is appended meanwhile that the
-	// receiver needs from the log. They also occupy the workers that take the
-	// snapshots which let the log go.
+	// maxOutgoing limits concurrent outgoing streams. Sequential streams each finish sooner, so the
+	// receiver needs fewer log entries afterwards. Streams also occupy the workers that take the
+	// snapshots for log compaction.
 	maxOutgoing = 1
 	// maxIncoming bounds the streams that are received at the same time.
 	maxIncoming = 32
-	// drainPauseMin and drainPauseMax bound the pause behind a failed stream.
+	// drainPauseMin and drainPauseMax bound the backoff after a failed stream.
 	drainPauseMin = 500 * time.Millisecond
 	drainPauseMax = 30 * time.Second
 	// postPauseMin and postPauseMax bound the pause before a frame that found
@@ -57,7 +52,7 @@ type streams struct {
 	deployment uint64
 	pace       pacer
 	metrics    *metrics
-	ctx        context.Context //nolint:containedctx // ends the host's own goroutines
+	ctx        context.Context //nolint:containedctx // cancels the host's goroutines
 	wg         sync.WaitGroup  // of the receiving goroutines
 
 	mu       sync.Mutex // guards the rest; held for a few assignments
@@ -65,22 +60,22 @@ type streams struct {
 	next     uint64
 	out      map[uint64]*outgoing // by stream
 	in       map[incomingKey]*incoming
-	failures map[target]int // streams that failed since the last good one
+	failures map[target]int // consecutive failed streams
 }
 
-// target is a replica that is to be filled.
+// target is the replica that receives a snapshot.
 type target struct{ shardID, replicaID uint64 }
 
 func newStreams(ctx context.Context, opts *Options, m *metrics) *streams {
 	return &streams{
 		wire: opts.Wire, deployment: opts.DeploymentID, ctx: ctx, metrics: m,
 		pace: pacer{bytesPerSecond: opts.SnapshotBytesPerSecond},
-		next: uint64(time.Now().UnixNano()), // never one of an earlier process's
+		next: uint64(time.Now().UnixNano()), // distinct from the IDs of earlier processes
 		out:  make(map[uint64]*outgoing), in: make(map[incomingKey]*incoming), failures: make(map[target]int),
 	}
 }
 
-// close ends the receiving goroutines. The host's context has ended.
+// close waits for the receiving goroutines. The host's context must be cancelled first.
 func (s *streams) close() {
 	s.mu.Lock()
 	s.closed = true
@@ -88,15 +83,15 @@ func (s *streams) close() {
 	s.wg.Wait()
 }
 
-// SnapshotProgress is a snapshot on its way.
+// SnapshotProgress describes a snapshot transfer in progress.
 type SnapshotProgress struct {
 	ShardID   uint64
-	ReplicaID uint64 // the replica that is filled
+	ReplicaID uint64 // the receiving replica
 	Peer      string // the node at the other end; empty if not known yet
 	Outgoing  bool
 	Index     uint64 // of the state; 0 if not known yet
-	Bytes     int64  // that the receiver has taken
-	Total     int64  // about how many it will be; 0 if unknown
+	Bytes     int64  // accepted by the receiver so far
+	Total     int64  // estimated size; 0 if unknown
 	Started   time.Time
 }
 
@@ -134,14 +129,14 @@ func (s *streams) sending(shardID uint64) *outgoing {
 	return nil
 }
 
-// pacer spreads bytes over time. A burst of one chunk passes at once.
+// pacer limits a byte rate. It allows a burst of one chunk.
 type pacer struct {
 	bytesPerSecond int64
 	mu             sync.Mutex // guards free
-	free           time.Time  // when what was let through has been paid for
+	free           time.Time  // when the next bytes may be sent
 }
 
-// wait returns when n more bytes may go.
+// wait blocks until n more bytes may be sent.
 func (p *pacer) wait(ctx context.Context, n int) error {
 	p.mu.Lock()
 	now := time.Now()
@@ -184,8 +179,8 @@ func (s *streams) post(ctx context.Context, peer string, f Frame) error {
 	return nil
 }
 
-// answered takes an answer from a peer. One for a stream that has ended, or
-// that goes elsewhere, says nothing.
+// answered processes a response from a peer. It ignores responses for streams that have finished or
+// that go to another peer.
 func (s *streams) answered(peer string, a answer) {
 	s.mu.Lock()
 	o := s.out[a.stream]
@@ -195,22 +190,21 @@ func (s *streams) answered(peer string, a answer) {
 	}
 }
 
-// outgoing is a snapshot that is being sent. Two goroutines work on it: the
-// one that writes the state, and behind Dragonboat's queue the one that sends.
+// outgoing is a snapshot that is being sent. Two goroutines use it: one writes the state into
+// Dragonboat's queue, the other sends from that queue.
 type outgoing struct {
 	id, shardID uint64
 	started     time.Time
 	total       atomic.Int64
-	bytes       atomic.Int64 // that the receiver has taken
-	// whole is set when all of the state was written: only then may the last
-	// chunk go.
+	bytes       atomic.Int64 // accepted by the receiver so far
+	// whole is set once the entire state was written. Only then may the last chunk be sent.
 	whole atomic.Bool
-	lost  chan struct{} // closed when the stream has come to nothing
-	moved chan struct{} // one token: an answer has come
+	lost  chan struct{} // closed when the stream fails
+	moved chan struct{} // signals a response; capacity 1
 	begun chan struct{} // closed with the first answer
 
 	mu      sync.Mutex // guards the rest
-	err     error      // why it has come to nothing
+	err     error      // why the stream failed
 	written bool       // the writing goroutine is done with it
 	claimed bool       // the sending goroutine has it
 	peer    string
@@ -222,8 +216,8 @@ type outgoing struct {
 	there   []byte // see held
 }
 
-// begin makes a stream for a shard. It is never nil; beyond the number of
-// streams that may be sent it has come to nothing already.
+// begin creates a stream for a shard. It never returns nil; beyond maxOutgoing the stream has
+// already failed.
 func (s *streams) begin(shardID uint64) *outgoing {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -234,7 +228,7 @@ func (s *streams) begin(shardID uint64) *outgoing {
 	for id, other := range s.out {
 		switch unclaimed, done := other.state(); {
 		case unclaimed && done && other.shardID == shardID:
-			delete(s.out, id) // Dragonboat has given it up before anything was sent
+			delete(s.out, id) // Dragonboat abandoned it before sending anything
 		case !done:
 			busy++
 		}
@@ -260,7 +254,7 @@ func (s *streams) claim(id uint64, peer string, to target, from, index uint64) *
 	return o
 }
 
-// end forgets a stream and returns the pause before Raft may hear of its end.
+// end removes a stream and returns how long to wait before reporting its end to Raft.
 func (s *streams) end(o *outgoing) time.Duration {
 	err := o.failure()
 	s.mu.Lock()
@@ -296,7 +290,7 @@ func (o *outgoing) state() (unclaimed, written bool) {
 	return !o.claimed, o.written
 }
 
-// fail ends the stream; the first reason counts.
+// fail marks the stream as failed. The first error is kept.
 func (o *outgoing) fail(err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -336,8 +330,8 @@ func (o *outgoing) answered(peer string, a answer) {
 	}
 }
 
-// held waits for the first answer and returns what the receiver says to have:
-// nothing if the answer is late or lost.
+// held waits for the first response and returns the receiver's description of the data that it
+// holds, or nil if the response is late or lost.
 func (o *outgoing) held(stop <-chan struct{}) []byte {
 	t := time.NewTimer(heldTimeout)
 	defer t.Stop()
@@ -353,7 +347,7 @@ func (o *outgoing) held(stop <-chan struct{}) []byte {
 	return nil
 }
 
-// awaitWindow waits until fewer than window of the first n chunks are unanswered.
+// awaitWindow waits until fewer than window of the first n chunks are unacknowledged.
 func (o *outgoing) awaitWindow(ctx context.Context, n, window uint64) error {
 	t := time.NewTimer(snapshotStallTimeout)
 	defer t.Stop()
@@ -367,7 +361,7 @@ func (o *outgoing) awaitWindow(ctx context.Context, n, window uint64) error {
 		case refused:
 			return errRefusedThere
 		case taken > n:
-			return errUnreachable // nonsense
+			return errUnreachable // more chunks acknowledged than sent
 		case n-taken < window:
 			return nil
 		case taken != before:

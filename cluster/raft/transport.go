@@ -50,7 +50,7 @@ func (t *transport) Create(_ config.NodeHostConfig, h raftio.MessageHandler, c r
 // Validate accepts logical node names.
 func (t *transport) Validate(addr string) bool { return validName(addr) }
 
-// validName tells if a string can be a node's name: Dragonboat lower-cases and
+// validName reports whether a string can be a node's name: Dragonboat lower-cases and
 // trims addresses in some places and compares them as they are in others.
 func validName(s string) bool {
 	return s != "" && len(s) <= 255 && s == strings.ToLower(strings.TrimSpace(s))
@@ -67,7 +67,7 @@ func (t *transport) Close() error {
 	return nil
 }
 
-// shut waits for deliveries under way and lets no more through. Dragonboat does
+// shut waits for deliveries in progress and lets no more through. Dragonboat does
 // not bear messages while it closes.
 func (t *transport) shut() {
 	t.closing.Lock()
@@ -146,7 +146,7 @@ func (t *transport) send(peer string, m pb.Message) {
 	t.connection(peer).SendMessageBatch(pb.MessageBatch{Requests: []pb.Message{m}}) //nolint:errcheck // it never fails
 }
 
-// sends tells if a message may leave this node.
+// sends reports whether a message may leave this node.
 func (t *transport) sends(m *pb.Message) bool {
 	if int(m.Type) < 0 || int(m.Type) >= len(classes) || classes[m.Type] == forbidden {
 		return false

@@ -1,13 +1,13 @@
 package raft
 
-// Lane says over which of a peer's lanes a frame travels. Lanes are separate
-// connections: what waits in one does not delay another.
+// Lane identifies the connection to a peer over which a frame travels. A backlog in one lane does
+// not delay another.
 type Lane uint8
 
 // The lanes.
 const (
-	// LaneUrgent carries what Raft's timing hangs on and is small: votes,
-	// heartbeats, read indexes, replies.
+	// LaneUrgent carries small, latency-sensitive messages: votes, heartbeats, read indexes and
+	// responses.
 	LaneUrgent Lane = iota
 	// LaneLog carries log entries, in order: every Replicate, also an empty
 	// one, because one that overtakes the entries before it is rejected and
@@ -33,9 +33,8 @@ func (l Lane) String() string {
 	}
 }
 
-// Frame is what one Post hands over: the concatenation of Bufs. Nobody may
-// change the buffers after Post; commands of log entries are in them by
-// reference and are never copied.
+// Frame is the unit of Post: the concatenation of Bufs. The buffers must not be modified after
+// Post; they reference the commands of log entries without copying them.
 type Frame struct {
 	Lane Lane
 	Bufs [][]byte
@@ -50,12 +49,11 @@ func (f Frame) Bytes() int {
 	return n
 }
 
-// Wire is what Raft needs of the links between nodes.
+// Wire is the transport between nodes that Raft uses.
 type Wire interface {
-	// Post hands a frame over for the peer of that logical name. It never
-	// blocks and may be called from any goroutine; frames of one lane posted
-	// by one goroutine arrive in order if they arrive. False means dropped: no
-	// such peer, no connection, or the lane's byte window is full. Raft
-	// repeats what matters.
+	// Post queues a frame for the named peer. It never blocks and may be called from any goroutine.
+	// Frames that one goroutine posts to one lane are not reordered. It returns false if the frame
+	// was dropped because the peer is unknown or disconnected or the lane's byte window is full.
+	// Raft retransmits what it needs.
 	Post(peer string, f Frame) bool
 }

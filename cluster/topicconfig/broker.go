@@ -12,7 +12,7 @@ import (
 type BrokerKey struct {
 	Name    string
 	Type    Type
-	Default string // what holds if the node does not say otherwise
+	Default string // reported unless the node supplies a value
 	Doc     string
 	// Dynamic keys can be set while the broker runs. All others come from the
 	// node's own configuration.
@@ -122,7 +122,7 @@ func makeBrokerTable() []BrokerKey {
 // not modify it.
 func BrokerKeys() []BrokerKey { return brokerTable }
 
-// ErrStatic tells that a broker has no such key that can be set while it runs.
+// ErrStatic reports that a key is not a dynamic broker configuration.
 var ErrStatic = errors.New("it cannot be set while the broker runs")
 
 // CheckBroker checks a change of a broker's configuration other than OpDelete. The

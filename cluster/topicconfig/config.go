@@ -8,7 +8,7 @@ const MaxMessageBytesCap = 64 << 20
 // limit off.
 const Unlimited = -1
 
-// CleanupPolicy is a set of the ways in which old records go.
+// CleanupPolicy is the set of mechanisms that remove old records.
 type CleanupPolicy uint8
 
 // The members of a CleanupPolicy. Without any, all records stay.
@@ -17,7 +17,7 @@ const (
 	CleanupCompact                           // all but the last record of each key
 )
 
-// Compression is what the broker does to the compression of a batch it takes.
+// Compression is the codec in which the broker stores batches.
 type Compression uint8
 
 // The values of compression.type. Any but CompressionProducer makes the leader

@@ -1,14 +1,14 @@
-// Package topicconfig is the one typed table of the topic configurations, which
-// are those of Kafka, and of the broker-level settings that nodes report.
+// Package topicconfig defines Kafka's topic configurations, and the broker configurations that
+// nodes report, in typed tables.
 //
-// Each row says how the node honours it (Honour), also if nothing comes of it:
-// Kafka's tools set such keys, and copy them with topics. [Unmet] names the values that
-// ask for more than is given. A key outside the table is rejected.
+// Each row records how Chronik implements the key ([Honour]). Keys without effect are listed too,
+// because Kafka's tools set them and copy them with topics. [Unmet] identifies valid values that
+// exceed Chronik's limits. A key that is not in the table is rejected.
 //
-// The package is pure: no clock, no I/O, no goroutine, no package state that
-// changes. Everything in it is safe for concurrent use.
+// The package is pure: it has no clock, I/O, goroutine or mutable state, and is safe for concurrent
+// use.
 //
-// Parse is strict and is for requests. Resolve is lenient and is for values
-// that were stored earlier, possibly by another version of the program: what
-// this version does not understand falls back to the default.
+// Parse is strict and validates requests. Resolve is lenient and reads stored values, which another
+// version may have written: a value that this version does not understand falls back to the
+// default.
 package topicconfig

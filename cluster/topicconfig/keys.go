@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Honour says where the meaning of a key is implemented.
+// Honour identifies where a key takes effect.
 type Honour uint8
 
 // The ways in which a key is honoured.
@@ -16,8 +16,8 @@ const (
 	ByRoll                         // the partition log starts a new segment
 	ByCompaction                   // the cleaner rewrites segments
 	Inherent                       // the design meets it whatever the value, within the accepted range
-	ByMoves                        // partitions that move between shards are slowed
-	NoEffect                       // accepted and kept, as Kafka's tools expect; the Doc says why nothing comes of it
+	ByMoves                        // throttles partition moves between shards
+	NoEffect                       // accepted and stored, as Kafka's tools expect; Doc explains why it has no effect
 	Limited                        // honoured up to a limit that the Doc states, see Unmet
 )
 

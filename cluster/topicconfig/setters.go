@@ -87,13 +87,13 @@ func splitList(value string) []string {
 	return parts
 }
 
-// accepted takes true and false and stores nothing.
+// accepted validates a boolean and stores nothing.
 func accepted(_ *Config, value string) error {
 	_, err := parseBool(value)
 	return err
 }
 
-// onlyFalse refuses true for the reason given.
+// onlyFalse rejects true with the given reason.
 func onlyFalse(reason string) setter {
 	return func(_ *Config, value string) error {
 		v, err := parseBool(value)
@@ -115,7 +115,7 @@ func parseBool(value string) (bool, error) {
 	}
 }
 
-// gzipLevel takes 1 to 9, or -1 for the usual one.
+// gzipLevel accepts 1 to 9, or -1 for the codec's default.
 func gzipLevel(_ *Config, value string) error {
 	n, err := parseInt(value, -1, 9)
 	if n == 0 && err == nil {
@@ -140,7 +140,7 @@ func setCleanup(c *Config, value string) error {
 	return nil
 }
 
-// setRetentionBytes takes any number: all below zero set no limit.
+// setRetentionBytes accepts any number. All negative values mean no limit.
 func setRetentionBytes(c *Config, value string) error {
 	n, err := parseInt(value, math.MinInt64, math.MaxInt64)
 	if err != nil {

@@ -17,7 +17,7 @@ const (
 
 const allReplicas = "*"
 
-// Throttles tells if a list of throttled replicas names a partition's replica on
+// Throttles reports whether a list of throttled replicas names a partition's replica on
 // a broker.
 func Throttles(list string, partition, broker int32) bool {
 	for _, s := range splitList(list) {

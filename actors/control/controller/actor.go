@@ -18,28 +18,26 @@ import (
 type Options struct {
 	Self      string // this node's name
 	Placement placement.Params
-	// FenceAfter is how long a broker may be away before it is fenced; 0 means
-	// 3 s.
+	// FenceAfter is how long a broker may be unreachable before it is fenced; 0 means 3 s.
 	FenceAfter time.Duration
-	// ReplaceAfter is how long a voter of the metadata may be away before another
-	// node votes in its place; 0 means 5 minutes.
+	// ReplaceAfter is how long a metadata voter may be unreachable before another node replaces it;
+	// 0 means 5 minutes.
 	ReplaceAfter time.Duration
-	// ReplaceIdleAfter is how long a node may be away before others get what it has of
-	// shards that carry nothing, and what it was still being filled with; 0 means 30 s.
+	// ReplaceIdleAfter is how long a node may be unreachable before its replicas of empty shards,
+	// and its replicas that are still catching up, move to other nodes; 0 means 30 s.
 	ReplaceIdleAfter time.Duration
-	// RetireAfter is how long a shard that was made on request must have carried
-	// nothing before it is retired: the next topic may ask for the same replicas.
-	// 0 means a minute.
+	// RetireAfter is how long a shard that was created on request must be empty before it is
+	// retired; the next topic may ask for the same replicas. 0 means a minute.
 	RetireAfter time.Duration
-	// Propose proposes a command and calls done exactly once, from any
-	// goroutine; done only hands over.
+	// Propose proposes a command and calls done exactly once, from any goroutine. done does not
+	// block.
 	Propose func(cmd metafsm.Command, done func(metadata.Reply))
-	// Resume is called when an instance starts, to send it the present facts:
-	// one that takes a failed one's place has missed the news.
+	// Resume is called when an instance starts and must send it the current state, because a
+	// restarted instance has missed earlier events.
 	Resume func(self *runtime.Ref)
 }
 
-// PeerChanged tells if a node can be reached. This one always is.
+// PeerChanged reports whether a node is reachable. The local node always is.
 type PeerChanged struct {
 	Name      string
 	BootEpoch uint64 // of the process that is reached
@@ -54,10 +52,10 @@ type (
 	lookDue struct{}
 )
 
-// lookInterval is the pause between two looks while the node leads.
+// lookInterval is the time between reconciliation passes on the leader.
 const lookInterval = 500 * time.Millisecond
 
-// surplusAfter is how long a shard may have a member too many, see [placement.Surplus].
+// surplusAfter is how long a shard may have an excess member, see [placement.Surplus].
 const surplusAfter = 5 * time.Second
 
 type peer struct {
@@ -76,9 +74,9 @@ type Actor struct {
 	leading bool
 	since   time.Time // when this node became leader
 	peers   map[string]peer
-	spare   lasting[uint64] // shards that carry nothing
+	spare   lasting[uint64] // empty shards
 	surplus lasting[metafsm.SetReplicaRole]
-	busy    bool // a command is on its way
+	busy    bool // a command is in flight
 	paused  bool // until lookDue
 }
 
@@ -148,12 +146,12 @@ func (a *Actor) proposed(ctx *runtime.Context, m proposed) {
 		ctx.Logger().Warn().Str("change", m.what).Str("reason", m.reply.Result.Message).Msg("metadata change rejected")
 	case m.reply.Result.Code == 0:
 		ctx.Logger().Info().Msg(m.what)
-		return // look at once for more
+		return // check for more work immediately
 	}
 	a.paused = true
 }
 
-// next returns the next command to propose and what it does, in words, or nil.
+// next returns the next command to propose, or nil, and a description for the log.
 func (a *Actor) next(now time.Time) (metafsm.Command, string) {
 	if cmd, what := a.fence(now); cmd != nil {
 		return cmd, what
@@ -176,7 +174,7 @@ func (a *Actor) next(now time.Time) (metafsm.Command, string) {
 	return a.retire(now)
 }
 
-// retire returns the retirement of a shard that nobody needs any more.
+// retire returns a command that retires a shard which has been empty for RetireAfter.
 func (a *Actor) retire(now time.Time) (metafsm.Command, string) {
 	if id, ok := a.spare.due(placement.SpareShards(a.image), now, a.opts.RetireAfter); ok {
 		return &metafsm.RetireShard{Shard: id}, fmt.Sprintf("retired empty shard %d", id)
@@ -184,10 +182,10 @@ func (a *Actor) retire(now time.Time) (metafsm.Command, string) {
 	return nil, ""
 }
 
-// lasting remembers since when things have been found at each look.
+// lasting records since when each item has been found in every pass.
 type lasting[T comparable] map[T]time.Time
 
-// due takes what is found now, and returns the first of it that has lasted for a time.
+// due records the items found in this pass and returns the first that has persisted for after.
 func (l *lasting[T]) due(found []T, now time.Time, after time.Duration) (first T, ok bool) {
 	next := make(lasting[T], len(found))
 	for _, x := range found {
@@ -203,7 +201,7 @@ func (l *lasting[T]) due(found []T, now time.Time, after time.Duration) (first T
 	return first, ok
 }
 
-// fence returns a change of a broker's fence that is due.
+// fence returns a command that fences or unfences a broker, if one is due.
 func (a *Actor) fence(now time.Time) (cmd metafsm.Command, what string) {
 	for _, b := range a.image.Brokers() {
 		if b.BootEpoch == 0 {
@@ -220,8 +218,8 @@ func (a *Actor) fence(now time.Time) (cmd metafsm.Command, what string) {
 	return nil, ""
 }
 
-// unreachableSince returns since when a node that is away was so while this one leads. A
-// node that was never reached is away since then.
+// unreachableSince returns when a node became unreachable, but no earlier than when this node
+// became leader.
 func (a *Actor) unreachableSince(b *metafsm.Broker) time.Time {
 	if p := a.peers[b.Name]; p.since.After(a.since) {
 		return p.since
@@ -229,8 +227,8 @@ func (a *Actor) unreachableSince(b *metafsm.Broker) time.Time {
 	return a.since
 }
 
-// grow returns a shard or a replica to add. It waits for nodes that are not reached: they are
-// back or fenced soon, and nothing new is to begin on one that has died.
+// grow returns a command that adds a shard or replica. It waits while an unfenced node is
+// unreachable: that node will return or be fenced soon, and nothing should be placed on a dead one.
 func (a *Actor) grow() (cmd metafsm.Command, what string) {
 	if !placement.MayGrow(a.image) || slices.ContainsFunc(a.image.Brokers(), a.isDoubtful) {
 		return nil, ""
@@ -244,7 +242,7 @@ func (a *Actor) grow() (cmd metafsm.Command, what string) {
 	return nil, ""
 }
 
-// isDoubtful tells if a node counts as live in the metadata and is not reached.
+// isDoubtful reports whether a node is unreachable but not yet fenced.
 func (a *Actor) isDoubtful(b *metafsm.Broker) bool {
 	return !b.Fenced && b.Name != a.opts.Self && !a.peers[b.Name].up
 }

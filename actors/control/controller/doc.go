@@ -1,10 +1,9 @@
-// Package controller holds the actor that keeps the cluster's metadata in line
-// with its nodes. Every node runs one; the one whose node leads the metadata
-// shard acts. It fences brokers that are away and lets them back, creates the
-// shards that the cluster lacks and adds the replicas that shards lack.
+// Package controller reconciles the cluster's metadata with the state of its nodes. Every node runs
+// the actor, but only the one on the leader of the metadata shard acts. It fences unreachable
+// brokers, unfences them when they return, creates missing shards and adds missing replicas.
 //
-// It is level-triggered: each look compares the image with what should be and
-// proposes one command, until nothing is left to do. A command that was planned
-// on an image that has been overtaken is refused by the state machine and
-// planned again. Nothing is remembered but since when a broker is away.
+// The actor is level-triggered: each pass compares the image with the desired state and proposes
+// one command, until nothing is left to do. The state machine rejects a command that was planned on
+// an outdated image, and the actor plans it again. Its only state is how long each condition, such
+// as an unreachable broker, has lasted.
 package controller

@@ -13,9 +13,9 @@ import (
 // Node is a node as gossip shows it.
 type Node struct {
 	Name      string
-	ClusterID string // empty as long as it is new
-	Expect    int    // how many new nodes it wants to form a cluster with
-	Addr      string // where people find it
+	ClusterID string // empty until it is a member of a cluster
+	Expect    int    // its --expect setting
+	Addr      string // shown in status messages
 }
 
 // Founder is an initial member of the metadata shard.
@@ -31,7 +31,7 @@ type Plan struct {
 	Founders  []Founder
 }
 
-// Membership is what a new node gets.
+// Membership is a new node's place in its cluster.
 type Membership struct {
 	ClusterID   string
 	MetaReplica uint64    // the id of its replica of the metadata shard
@@ -39,20 +39,20 @@ type Membership struct {
 	NodeID      int32     // 0 if the node has yet to be registered
 }
 
-// Peers asks other nodes. Each reply is called exactly once, from any
-// goroutine; it only hands over.
+// Peers sends requests to other nodes. Each reply function is called exactly once, from any
+// goroutine, and does not block.
 type Peers interface {
 	Promise(peer string, plan Plan, reply func(error))
-	// Stands asks the one who has proposed a plan if that still stands.
+	// Stands asks the proposer of a plan whether it is still pursuing the plan.
 	Stands(peer, clusterID string, reply func(stands bool, err error))
 	Join(peer string, reply func(Membership, error))
 }
 
-// Refusal is the error of a peer that says that no member of its cluster will
-// let this node in as it is.
+// Refusal is a peer's permanent rejection of a join: no member of its cluster will admit this node
+// in its current state.
 type Refusal struct{ Reason string }
 
-// Error returns the sentence.
+// Error returns the reason.
 func (r *Refusal) Error() string { return r.Reason }
 
 // Options configure an [Actor].
@@ -67,22 +67,22 @@ type Options struct {
 	// Promised is called on the actor's turn with the cluster id of another node's
 	// plan, before that node learns of the promise. It is optional and must not block.
 	Promised func(clusterID string)
-	// Decided is called once, on the actor's turn, and only hands over.
+	// Decided is called once, on the actor's turn, and must not block.
 	Decided func(Membership)
-	// Refused is called on the actor's turn if the node cannot become a member, and
-	// only hands over. Asking others would not help.
+	// Refused is called on the actor's turn if the node cannot become a member through any peer. It
+	// must not block.
 	Refused func(error)
-	// Status is called on the actor's turn with a sentence on what the node
-	// waits for; it only hands over.
+	// Status is called on the actor's turn with a description of what the node is waiting for. It
+	// must not block.
 	Status func(string)
-	// Resume is called when an instance starts, to send it the present facts:
-	// one that takes a failed one's place has missed the news.
+	// Resume is called when an instance starts and must send it the current state, because a
+	// restarted instance has missed earlier events.
 	Resume func(self *runtime.Ref)
 }
 
 // ViewChanged carries the nodes that are alive, this one included.
 type ViewChanged struct {
-	Version uint64 // of the view: what the actor is told when it starts may come after later news
+	Version uint64 // orders views: the one sent at startup may arrive after a newer one
 	Nodes   []Node
 }
 
@@ -95,7 +95,7 @@ type PromiseAsked struct {
 // Fail answers a request that the runtime could not deliver.
 func (m *PromiseAsked) Fail(err error) { m.Reply(err) }
 
-// PlanAsked asks if a plan that this node has proposed still stands.
+// PlanAsked asks whether this node is still pursuing a plan that it proposed.
 type PlanAsked struct {
 	ClusterID string
 	Reply     func(stands bool, err error) // called exactly once
@@ -134,12 +134,12 @@ type Actor struct {
 	nodes []Node
 	seen  uint64 // the version of their view
 
-	promise *Plan // whom this node has promised itself to, perhaps itself
-	asking  bool  // if that plan still stands
+	promise *Plan // the plan that this node has accepted, possibly its own
+	asking  bool  // a Stands request for that plan is in flight
 	round   uint64
-	missing int // answers that its own plan waits for
+	missing int // outstanding responses to its own plan
 	joining bool
-	turn    int  // whom to ask next
+	turn    int  // index of the next peer to join through
 	paused  bool // until retryDue
 	reason  string
 	done    string // the id of the cluster that this node is in
@@ -224,7 +224,7 @@ func (a *Actor) candidates() []string {
 	return names
 }
 
-// plan returns the plan that is this node's to propose, if there is one.
+// plan returns a new plan if this node is the one that should propose it.
 func (a *Actor) plan() *Plan {
 	if a.opts.Expect < 1 || a.promise != nil {
 		return nil
@@ -266,7 +266,7 @@ func (a *Actor) promised(ctx *runtime.Context, m promised) {
 	if m.err != nil {
 		ctx.Logger().Info().Err(m.err).Str("peer", m.peer).Msg("peer did not accept the bootstrap plan")
 		a.reason = fmt.Sprintf("node %s did not accept the bootstrap plan: %v", m.peer, m.err)
-		a.round++ // the plan is given up; later answers do not count
+		a.round++ // abandon the plan and ignore later responses
 		a.missing, a.promise = 0, nil
 		a.pause()
 		return
@@ -286,9 +286,9 @@ func (a *Actor) membership(plan *Plan) Membership {
 	return m
 }
 
-// Stillborn tells if a cluster never came to life and never will: so many of its founders
-// are in other clusters that the rest is no majority. A name is in one cluster for ever, so
-// that those never took part in this one, never will, and nothing was ever decided in it.
+// Stillborn reports whether a bootstrap can never complete, because so many founders are in other
+// clusters that the rest is not a majority. A node name belongs to one cluster permanently, so
+// those founders never took part in this cluster and it never committed anything.
 func Stillborn(founders, elsewhere int) bool { return founders-elsewhere <= founders/2 }
 
 var (
@@ -298,8 +298,8 @@ var (
 	errForged = errors.New("the bootstrap plan does not include the node")
 )
 
-// promiseTo answers a plan. A promise to the same node is renewed: that node
-// has given its earlier plan up.
+// promiseTo accepts or rejects a plan. A new plan from the same proposer replaces its earlier one,
+// which it has abandoned.
 func (a *Actor) promiseTo(plan *Plan) error {
 	switch {
 	case a.done != "":
@@ -320,14 +320,14 @@ func (a *Actor) promiseTo(plan *Plan) error {
 	return nil
 }
 
-// proposes tells if a plan is this node's own and has not been given up.
+// proposes reports whether this node is still pursuing its own plan for that cluster ID.
 func (a *Actor) proposes(clusterID string) bool {
 	return a.promise != nil && a.promise.By == a.opts.Self && a.promise.ClusterID == clusterID
 }
 
-// recheckPlan asks whom this node has promised itself to if the plan still stands. Who has
-// given one up proposes no other if a node with a lower name has come, and that one
-// would be refused for ever.
+// recheckPlan asks the proposer of the accepted plan whether it is still pursuing it. A proposer
+// that abandoned its plan proposes no other once a node with a lower name appears, and this node
+// would reject that node's plan indefinitely.
 func (a *Actor) recheckPlan() {
 	if a.promise == nil || a.promise.By == a.opts.Self || a.asking {
 		return
@@ -337,7 +337,8 @@ func (a *Actor) recheckPlan() {
 	a.opts.Peers.Stands(a.promise.By, id, func(stands bool, err error) { self.Send(told{clusterID: id, stands: stands, err: err}) })
 }
 
-// told takes the answer to that. Who neither answers nor is seen is gone.
+// told processes the response to recheckPlan. A proposer that neither responds nor appears in
+// gossip counts as gone.
 func (a *Actor) told(m told) {
 	a.asking = false
 	if a.promise == nil || a.promise.ClusterID != m.clusterID || m.stands {
@@ -348,7 +349,7 @@ func (a *Actor) told(m told) {
 	}
 }
 
-// find returns a node that is seen.
+// find looks up a node in the gossip view.
 func (a *Actor) find(name string) (Node, bool) {
 	i := slices.IndexFunc(a.nodes, func(n Node) bool { return n.Name == name })
 	if i < 0 {
@@ -357,9 +358,9 @@ func (a *Actor) find(name string) (Node, bool) {
 	return a.nodes[i], true
 }
 
-// dropPromise lets go of a plan whose proposer is in another cluster, or gone: it formed
-// nothing, or says so when it is back. While there is a cluster, a node of another one is
-// not seen, so that its absence says nothing then.
+// dropPromise releases a plan whose proposer is in another cluster or has disappeared; in that case
+// it formed nothing, or will announce its cluster when it returns. While a cluster is visible,
+// gossip hides the nodes of other clusters, so the proposer's absence then proves nothing.
 func (a *Actor) dropPromise(formed []string) {
 	if a.promise == nil || a.promise.By == a.opts.Self {
 		return
@@ -370,8 +371,8 @@ func (a *Actor) dropPromise(formed []string) {
 	}
 }
 
-// keepPromise joins no cluster but the one that this node has promised itself to: as a founder
-// of both it could bring two to life.
+// keepPromise joins only the cluster of the accepted plan. A node that founded two clusters could
+// give both a quorum.
 func (a *Actor) keepPromise() {
 	var formed []string
 	for _, n := range a.nodes {
@@ -424,7 +425,7 @@ func (a *Actor) pause() {
 	a.retry.Reset(retryInterval)
 }
 
-// report says what the node waits for.
+// report publishes what the node is waiting for.
 func (a *Actor) report() {
 	var s string
 	switch {
@@ -446,7 +447,7 @@ func (a *Actor) report() {
 	a.opts.Status(s)
 }
 
-// describe returns a node's name and where it is: names are drawn by chance.
+// describe returns a node's name with its address, because names are random.
 func (a *Actor) describe(name string) string {
 	n, _ := a.find(name)
 	if n.Addr == "" {
@@ -455,7 +456,7 @@ func (a *Actor) describe(name string) string {
 	return fmt.Sprintf("%s (%s)", name, n.Addr)
 }
 
-// others names the new nodes that are here and do not count, as the end of a sentence.
+// others returns a status suffix that lists the new nodes with a different --expect.
 func (a *Actor) others() string {
 	var out strings.Builder
 	for _, n := range a.nodes {
@@ -470,7 +471,7 @@ func (a *Actor) others() string {
 	return out.String()
 }
 
-// founderless says, as the end of a sentence, that all who are here wait like this node.
+// founderless returns a status suffix if all visible nodes are also waiting to join.
 func (a *Actor) founderless() string {
 	var names []string
 	for _, n := range a.nodes {

@@ -1,14 +1,13 @@
-// Package formation holds the actor that makes a new node part of a cluster:
-// with others that are new as well, or by joining a cluster that exists.
+// Package formation makes a new node a member of a cluster, either by bootstrapping one with other
+// new nodes or by joining an existing one.
 //
-// Forming needs the promise of every founder. The node with the lowest name
-// among as many new nodes as are expected proposes a [Plan]; a node promises
-// itself to one plan at a time and lets go of it only when the one who proposed
-// it has given it up, or is gone and formed nothing. Until then it joins no other
-// cluster. A founder decides when all have promised, and says so by gossiping the
-// cluster's id. The others then ask it to let them in, as later nodes do: it
-// answers founders with their place in the plan. So two clusters cannot form from
-// as many nodes as each of them expects.
+// Bootstrap requires a promise from every founder. Once the expected number of new nodes is
+// visible, the one with the lowest name proposes a [Plan]. A node promises itself to one plan at a
+// time, and joins no other cluster until the proposer has abandoned the plan or has disappeared
+// without forming a cluster. When all founders have promised, the proposer commits to the plan by
+// gossiping the cluster ID. The other founders then send it a join request, as later nodes do, and
+// receive their place in the plan. Two clusters therefore cannot form from as many nodes as each of
+// them expects.
 //
-// Gossip is a hint here as everywhere: it says whom to ask.
+// Gossip is only a hint about which nodes to contact.
 package formation

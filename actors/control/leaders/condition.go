@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// Condition is how a node gets on, as it says itself in its announcements.
+// Condition is the health that a node reports in its announcements.
 type Condition struct {
-	// Delay is how long what the node leads has to wait for its disk or its actors, in
-	// whole milliseconds; 0 if that is not worth a word.
+	// Delay is how long the shards that the node leads wait for its disk or its actors, in whole
+	// milliseconds; 0 if negligible.
 	Delay time.Duration
-	// Unreached are the nodes of the cluster to which it has no link, in order.
+	// Unreached lists the nodes to which it has no link, sorted.
 	Unreached []int32
 }
 
@@ -19,36 +19,36 @@ func (c *Condition) equal(o *Condition) bool {
 	return c.Delay == o.Delay && slices.Equal(c.Unreached, o.Unreached)
 }
 
-// nodeHealth is a node's condition and what follows from it beside those of the others.
+// nodeHealth is a node's condition and the result of comparing it with the other nodes.
 type nodeHealth struct {
 	Condition
-	degraded bool      // another node serves clearly better
-	since    time.Time // it has been so
-	times    int       // that it was poor, as far as that is not forgiven
+	degraded bool      // another node is clearly healthier
+	since    time.Time // when degraded last changed
+	times    int       // recent degradations, for the recovery backoff
 }
 
 const (
-	// delayMin is from when on a delay can make a node worse than another one.
+	// delayMin is the smallest delay that can make a node degraded.
 	delayMin = 200 * time.Millisecond
-	// delayRatio is how many times longer it has to be than the other one's: where all
-	// disks are slow, nobody serves better.
+	// delayRatio is how many times longer the delay must be than another node's. If all disks are
+	// slow, no node is degraded.
 	delayRatio = 4
-	// degradedAfter is how long a node must be worse than another one before that counts. The
-	// nodes do not notice in the same moment that one of them is gone.
+	// degradedAfter is how long a node must be degraded before leadership moves. The nodes do not
+	// all notice a failed peer at the same moment.
 	degradedAfter = 2 * time.Second
-	// recoveryMin is how long a node must have served well before it gets leadership
-	// back. It doubles each time, up to restMax: a disk that is slow only under the load
-	// of a leader would otherwise take and lose it again and again.
+	// recoveryMin is how long a node must be healthy before it regains leadership. The time doubles
+	// with each degradation, up to recoveryMax; otherwise a disk that is slow only under a leader's
+	// load would make leadership flap.
 	recoveryMin, recoveryMax = 10 * time.Second, 10 * time.Minute
-	// silentFor is how long a node may send no heartbeat while it still answers those of
-	// others: it hangs.
+	// silentFor is how long a node that still answers heartbeats may send none of its own before it
+	// counts as hanging.
 	silentFor = 3 * time.Second
-	// backoffResetAfter is how long it takes until that is forgotten.
+	// backoffResetAfter is how long a node must be healthy for the recovery backoff to reset.
 	backoffResetAfter = time.Hour
 )
 
-// SetCondition notes how this node gets on, and which nodes the cluster has. It is to be
-// called about every second: it also notices who has fallen silent.
+// SetCondition records this node's condition and the cluster's current nodes. Call it about once a
+// second: it also detects nodes that have stopped sending announcements.
 func (t *Table) SetCondition(nodeID int32, c Condition, nodes []int32, now time.Time) {
 	c.Delay = c.Delay.Truncate(time.Millisecond)
 	t.mu.Lock()
@@ -75,25 +75,25 @@ func (t *Table) SetCondition(nodeID int32, c Condition, nodes []int32, now time.
 	}
 }
 
-// heardCondition takes what another node says of itself; nil if its program says nothing.
-// The caller holds mu.
+// heardCondition records the condition that another node announced; c is nil if its version
+// announces none. The caller holds mu.
 func (t *Table) heardCondition(node int32, c *Condition, now time.Time) {
 	if t.heard == nil {
 		t.heard = make(map[int32]time.Time)
 	}
 	t.heard[node] = now
 	if known, ok := t.health()[node]; ok == (c != nil) && (!ok || known.equal(c)) {
-		return // as nearly always
+		return // the common case
 	}
 	all := t.editable()
 	all.set(node, c)
 	t.evaluate(all, now)
 }
 
-// healthByNode are those of the nodes that tell how they get on.
+// healthByNode holds the health of the nodes that announce a condition.
 type healthByNode map[int32]nodeHealth
 
-// editable returns a copy.
+// editable returns a copy of the current health map.
 func (t *Table) editable() healthByNode {
 	if all := maps.Clone(t.health()); all != nil {
 		return all
@@ -101,7 +101,7 @@ func (t *Table) editable() healthByNode {
 	return make(healthByNode)
 }
 
-// set replaces a node's condition, or forgets it if there is none. It tells if that is new.
+// set replaces a node's condition, or removes it if c is nil. It reports whether anything changed.
 func (all healthByNode) set(node int32, c *Condition) bool {
 	s, known := all[node]
 	if c == nil {
@@ -116,7 +116,7 @@ func (all healthByNode) set(node int32, c *Condition) bool {
 	return true
 }
 
-// evaluate publishes standings after it has judged all nodes anew. The caller holds mu.
+// evaluate recomputes which nodes are degraded and publishes the result. The caller holds mu.
 func (t *Table) evaluate(all healthByNode, now time.Time) {
 	for id, s := range all {
 		poor := t.isDegraded(all, id)
@@ -137,7 +137,7 @@ func (t *Table) evaluate(all healthByNode, now time.Time) {
 	t.notify()
 }
 
-// healthByNode returns the present ones, which nobody may change.
+// health returns the current health map, which must not be modified.
 func (t *Table) health() healthByNode {
 	if p := t.conditions.Load(); p != nil {
 		return *p
@@ -145,7 +145,7 @@ func (t *Table) health() healthByNode {
 	return nil
 }
 
-// isDegraded tells if a node that is reached from here serves clearly better than this one.
+// isDegraded reports whether some node that is reachable from here is clearly healthier than node.
 func (t *Table) isDegraded(all healthByNode, node int32) bool {
 	gone := all[t.self].Unreached
 	for other := range all {
@@ -156,24 +156,24 @@ func (t *Table) isDegraded(all healthByNode, node int32) bool {
 	return false
 }
 
-// Healthier tells if node a would serve a shard clearly better than node b, and has done
-// so for a while: it is much quicker or reaches more of the shard's members, and is not
-// worse in the other respect. Whoever hands leadership on by that comes to an end: of no
-// ring of nodes is each one fitter than the one before it. It takes no lock.
+// Healthier reports whether node a is clearly a better leader for a shard than node b, which has
+// been degraded for degradedAfter: a is much faster or reaches more of the shard's members, and is
+// no worse in the other respect. The relation has no cycles, so transfers based on it terminate. It
+// takes no lock.
 func (t *Table) Healthier(a, b int32, members []int32, now time.Time) bool {
 	all := t.health()
 	s := all[b]
 	return s.degraded && now.Sub(s.since) >= degradedAfter && healthier(all, a, b, members)
 }
 
-// healthier compares two nodes for a shard with these members; nil stands for all nodes.
+// healthier compares two nodes for a shard with these members; nil means all nodes.
 func healthier(all healthByNode, a, b int32, members []int32) bool {
 	if _, told := all[a]; !told {
 		return false
 	}
 	misses := func(node int32) (n int) {
 		for _, m := range all[node].Unreached {
-			// What is between the two is the same for both, but they notice one after the other.
+			// Ignore the link between a and b: it affects both, but they notice at different times.
 			if m != a && m != b && (members == nil || slices.Contains(members, m)) {
 				n++
 			}
@@ -187,8 +187,8 @@ func healthier(all healthByNode, a, b int32, members []int32) bool {
 	return quicker(a, b) && ma <= mb || ma < mb && !quicker(b, a)
 }
 
-// Recovered tells if a node has served well for long enough to be given leadership. It
-// takes no lock.
+// Recovered reports whether a node has been healthy long enough to receive leadership. It takes no
+// lock.
 func (t *Table) Recovered(node int32, now time.Time) bool {
 	s := t.health()[node]
 	if s.degraded || s.times == 0 {
@@ -201,8 +201,7 @@ func (t *Table) Recovered(node int32, now time.Time) bool {
 	return now.Sub(s.since) >= min(rest, recoveryMax)
 }
 
-// DegradedFor returns how long a node has served clearly worse than another one, 0 if it does
-// not. It takes no lock.
+// DegradedFor returns how long a node has been degraded, or 0 if it is not. It takes no lock.
 func (t *Table) DegradedFor(node int32, now time.Time) time.Duration {
 	if s := t.health()[node]; s.degraded {
 		return now.Sub(s.since)
@@ -210,8 +209,8 @@ func (t *Table) DegradedFor(node int32, now time.Time) time.Duration {
 	return 0
 }
 
-// Via returns a node that has links to this one and to another, which this one does not
-// reach; 0 if there is none. It takes no lock.
+// Via returns a node that has links to both self and node, for use when those two have no direct
+// link, or 0 if there is none. It takes no lock.
 func (t *Table) Via(self, node int32) int32 {
 	all := t.health()
 	gone := all[self].Unreached

@@ -1,12 +1,11 @@
-// Package leaders knows who leads the shards that this node does not host, or whose
-// replica here is cut off (R9), and how well the nodes serve.
+// Package leaders tracks the health of the nodes and the leaders of shards that this node does not
+// host or whose local replica is cut off (R9).
 //
-// A node announces the shards that it leads and is ready to serve in every
-// heartbeat of its links, and passes on who leads at the nodes that it reaches. The
-// table keeps the announcement of the highest term: an older one that arrives late
-// changes nothing. It is a hint for clients, like everything in Kafka's Metadata
-// response; a client that was sent to a node that leads no more is told so there.
+// Every link heartbeat carries an announcement: the shards that the sender leads and is ready to
+// serve, and the leaders on the nodes that it can reach. The table keeps the announcement with the
+// highest term, so a delayed older one has no effect. Like everything in Kafka's Metadata response,
+// the table is a hint: a client that is sent to a former leader gets an error from that node.
 //
-// Announcements also say how their sender gets on. From that each node judges all of
-// them in the same way, and leadership goes to who serves well.
+// Announcements also carry the sender's health. Every node evaluates them by the same rules, and
+// leadership moves to healthy nodes.
 package leaders

@@ -11,43 +11,41 @@ import (
 	"time"
 )
 
-// Leader is who leads a shard.
+// Leader is the announced leader of a shard.
 type Leader struct {
 	NodeID int32  // broker id
 	Term   uint64 // Raft term
-	// resigned tells that the node says so no more and nobody is known to have followed.
+	// resigned is set if the node no longer announces the shard and no successor is known.
 	resigned bool
 }
 
-// Table is the announced leaders. The zero value is empty and ready. All methods
-// are goroutine-safe; Leader takes no lock.
+// Table holds the announced leaders. The zero value is an empty table. All methods are
+// goroutine-safe; Leader takes no lock.
 type Table struct {
 	mu      sync.Mutex // one writer at a time
 	leaders atomic.Pointer[map[uint64]Leader]
 
 	self       int32               // guarded by mu: this node's id, once its condition is known
 	own        map[uint64]uint64   // guarded by mu: shards led here, with their terms
-	led        map[uint64]uint64   // guarded by mu: the same of those that were led here
+	led        map[uint64]uint64   // guarded by mu: last term in which each shard was led here
 	meta       metaLed             // guarded by mu
 	ownOff     []Offline           // guarded by mu
 	heard      map[int32]time.Time // guarded by mu: when each node's last announcement came
 	payload    atomic.Pointer[[]byte]
 	offline    atomic.Pointer[map[int32][]Offline] // by node, this one too
 	conditions atomic.Pointer[healthByNode]        // likewise
-	changed    chan struct{}                       // guarded by mu: closed at the next news; nil if nobody waits
+	changed    chan struct{}                       // guarded by mu: closed at the next change; nil without waiters
 }
 
-// Offline is a partition that a node's replica cannot serve: its files are
-// damaged. Partition 0 is all of the shard: the replica's state differs from the
-// others'.
+// Offline is a partition that a node's replica cannot serve because its files are corrupt.
+// Partition 0 means the whole shard: the replica's state has diverged from the others.
 type Offline struct{ Shard, Partition uint64 }
 
-// offlineMax bounds the partitions that are named one by one. Of a shard that
-// does not fit the whole replica is. They take half of what a heartbeat carries:
-// the shards that are led here need their place too.
+// offlineMax limits the partitions that are listed individually; beyond it, whole shards are
+// listed. It is half of a heartbeat's capacity, which leaves space for the shards led here.
 const offlineMax = 2048
 
-// SetOffline notes what this node cannot serve.
+// SetOffline records the partitions that this node cannot serve.
 func (t *Table) SetOffline(nodeID int32, rows []Offline) {
 	if len(rows) > offlineMax {
 		shards := make(map[uint64]struct{})
@@ -106,15 +104,15 @@ func (t *Table) OfflineOn(node int32, shard uint64) []Offline {
 	return rows[from:to]
 }
 
-// Serves tells if a node can serve a partition of a shard that it has a replica
-// of, as far as is known.
+// Serves reports whether a node's replica of a shard can serve a partition, according to the latest
+// announcement.
 func (t *Table) Serves(node int32, shard, partition uint64) bool {
 	rows := t.OfflineOn(node, shard)
 	return len(rows) == 0 || !slices.Contains(rows, Offline{Shard: shard}) && !slices.Contains(rows, Offline{shard, partition})
 }
 
-// Changed returns a channel that is closed when the leadership of any shard
-// changes, here or elsewhere. Ask before looking, so that nothing is missed.
+// Changed returns a channel that is closed when the leadership of any shard changes on any node.
+// Call it before reading the table, so that no change is missed.
 func (t *Table) Changed() <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -124,7 +122,7 @@ func (t *Table) Changed() <-chan struct{} {
 	return t.changed
 }
 
-// notify wakes who waits for news. The caller holds mu.
+// notify wakes the waiters on Changed. The caller holds mu.
 func (t *Table) notify() {
 	if t.changed != nil {
 		close(t.changed)
@@ -142,9 +140,9 @@ func (t *Table) Leader(shardID uint64) (Leader, bool) {
 	return l, ok
 }
 
-// Known returns the announced leader of a shard that is hosted here, for whom the own
-// replica has nothing newer than term to tell: it may be cut off from a leader that others
-// reach. False if nobody has announced one since, or nobody reaches it.
+// Known returns the announced leader of a locally hosted shard whose replica knows nothing newer
+// than term. That replica may be cut off from a leader that other nodes can reach. It returns false
+// if no leader was announced since that term, or the leader is unreachable.
 func (t *Table) Known(self int32, shardID, term uint64) (Leader, bool) {
 	l, ok := t.Leader(shardID)
 	if !ok || l.resigned || l.Term < term || l.NodeID == self {
@@ -153,7 +151,7 @@ func (t *Table) Known(self int32, shardID, term uint64) (Leader, bool) {
 	return l, t.Reaches(self, l.NodeID)
 }
 
-// Reaches tells if this node has a link to another one, or to a node that has one. It
+// Reaches reports whether this node has a link to another node, directly or through a third. It
 // takes no lock.
 func (t *Table) Reaches(self, node int32) bool {
 	return !slices.Contains(t.health()[self].Unreached, node) || t.Via(self, node) != 0
@@ -168,8 +166,8 @@ func (t *Table) LastTerm(shardID uint64) uint64 {
 	return max(l.Term, t.led[shardID])
 }
 
-// SetOwn notes that this node leads a shard in a term, or does not. It is called
-// at every change of the role of a shard that is hosted here.
+// SetOwn records whether this node leads a shard in a term. It is called at every role change of a
+// local replica.
 func (t *Table) SetOwn(shardID, term uint64, leads bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -189,8 +187,8 @@ func (t *Table) SetOwn(shardID, term uint64, leads bool) {
 	t.notify()
 }
 
-// SetMeta notes in which term this node leads the metadata shard, 0 for not at all. It is
-// announced like the others and not among [Table.Own]: it carries no partitions.
+// SetMeta records the term in which this node leads the metadata shard, or 0 if it does not. The
+// shard is announced like the others, but [Table.Own] omits it because it has no partitions.
 func (t *Table) SetMeta(shardID, term uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -262,7 +260,7 @@ func (t *Table) Announcement(nodeID int32) []byte {
 	return b
 }
 
-// passOn adds the leaders at other nodes that this one reaches. The caller holds mu.
+// passOn adds rows for the leaders on other nodes that this node can reach. The caller holds mu.
 func (t *Table) passOn(self int32, unreached []int32, row func(what, value uint64)) {
 	p := t.leaders.Load()
 	if p == nil {
@@ -292,8 +290,8 @@ const (
 
 var errMalformed = errors.New("leader announcement is malformed")
 
-// Heard takes another node's announcement. It tells if there is a new leader. What a node
-// without an id says is ignored.
+// Heard processes another node's announcement and reports whether a leader has changed. It ignores
+// announcements of nodes without an ID.
 func (t *Table) Heard(b []byte, now time.Time) (news bool, err error) {
 	if len(b) < headerBytes || b[0] != announcementVersion || (len(b)-headerBytes)%rowBytes != 0 {
 		return false, errMalformed
@@ -323,10 +321,10 @@ func (t *Table) Heard(b []byte, now time.Time) (news bool, err error) {
 		case about == 0:
 			condition = &Condition{Delay: time.Duration(min(value, delayMax)) * time.Millisecond}
 		case shard == 0:
-			if condition != nil { // it comes first
+			if condition != nil { // its row precedes these
 				condition.Unreached = append(condition.Unreached, about)
 			}
-		case about != t.self: // of itself it knows better
+		case about != t.self: // this node knows its own shards better
 			found.add(shard, Leader{NodeID: about, Term: value})
 		}
 	}
@@ -338,15 +336,15 @@ func (t *Table) Heard(b []byte, now time.Time) (news bool, err error) {
 		return false, nil
 	}
 	t.leaders.Store(&found.next)
-	t.payload.Store(nil) // others may hear it from here
+	t.payload.Store(nil) // this node relays the change
 	t.notify()
 	return true, nil
 }
 
-// delayMax bounds what is believed, in milliseconds.
+// delayMax caps an announced delay, in milliseconds.
 const delayMax = 1 << 32
 
-// claims gathers what is new about the leaders of shards.
+// claims collects the leader changes of one announcement.
 type claims struct{ old, next map[uint64]Leader }
 
 func (c *claims) get(shard uint64) (Leader, bool) {
@@ -372,7 +370,7 @@ func (c *claims) add(shard uint64, l Leader) {
 	}
 }
 
-// resign notes which shards a node leads no more, by what it says that it leads.
+// resign marks the shards that a node no longer lists in leads.
 func (c *claims) resign(node int32, leads []uint64) {
 	slices.Sort(leads)
 	for shard, l := range c.old {

@@ -34,36 +34,33 @@ type Options struct {
 	Raft      Raft
 	// Propose proposes a metadata command and waits for its result.
 	Propose func(ctx context.Context, cmd metafsm.Command) (metafsm.Result, error)
-	// Run runs a job beside the actor; nil means a new goroutine.
+	// Run runs a job outside the actor; nil means a new goroutine.
 	Run func(job func())
 	// Settle is how long this node leads a shard before it gives leadership
 	// back to the preferred replica; 0 means 10 s.
 	Settle time.Duration
-	// Offline tells if a node's replica of a shard cannot serve all of it: it must
-	// not lead if another one can. nil means never. Goroutine-safe.
+	// Offline reports whether a node's replica cannot serve all partitions of a shard. Such a
+	// replica must not lead if another can. nil means never. It must be goroutine-safe.
 	Offline func(shard uint64, node int32) bool
-	// Leader returns the node that leads a shard that is hosted here, 0 if that is not
-	// known. nil: never. Goroutine-safe.
+	// Leader returns the node that leads a locally hosted shard, or 0 if unknown. nil means always
+	// unknown. It must be goroutine-safe.
 	Leader func(shard uint64) int32
-	// Nodes knows which nodes serve better than others. nil: all serve alike.
+	// Nodes reports the health of the nodes. nil treats all as healthy.
 	Nodes Nodes
-	// Parting tells if a node is about to stop and has asked the others to go on without
-	// its votes. nil means never. Goroutine-safe.
+	// Parting reports whether a node is about to stop and has asked to give up its votes. nil means
+	// never. It must be goroutine-safe.
 	Parting func(node int32) bool
-	// Resume is called when an instance starts, to send it the present facts:
-	// one that takes a failed one's place has missed the news. It leads nothing that it
-	// is not told of.
+	// Resume is called when an instance starts and must send it the current state, because a
+	// restarted instance has missed earlier events. It assumes no leadership that it is not sent.
 	Resume func(self *runtime.Ref)
 }
 
-// Look has the actor look at a shard soon: something other than the image has
-// changed.
+// Look asks the actor to check a shard soon, because something other than the image has changed.
 type Look struct{ ShardID uint64 }
 
-// GiveAway has the node give away the leadership of all its shards, because it
-// is about to stop. Done is called from any goroutine when that has been tried, and
-// again if the actor fails at that moment. An instance that takes a failed one's
-// place knows nothing of it: Options.Resume sends it again.
+// GiveAway asks the actor to transfer the leadership of all shards before the node stops. Done is
+// called from any goroutine once every transfer was attempted, and again if the actor fails at that
+// moment. A restarted instance has lost the request; Options.Resume sends it again.
 type GiveAway struct{ Done func() }
 
 // Fail implements runtime.Failer.
@@ -87,20 +84,20 @@ const (
 	giveAwayTimeout = time.Second
 )
 
-// Actor keeps Raft memberships.
+// Actor reconciles Raft memberships with the metadata.
 type Actor struct {
 	opts     Options
 	self     *runtime.Ref
 	timer    *runtime.Timer
 	image    *metafsm.Image
 	since    map[uint64]time.Time // shards that this node leads
-	unseen   map[uint64]bool      // those that it has not looked at since it leads them
-	queue    []uint64             // shards to look at in this round
+	unseen   map[uint64]bool      // those not yet checked since this node became leader
+	queue    []uint64             // shards to check in this round
 	busy     bool
 	giveAway *GiveAway
-	given    map[uint64]bool // shards that were given away, or could not be
+	given    map[uint64]bool // shards whose transfer was attempted
 
-	ctx    context.Context //nolint:containedctx // ends the job under way
+	ctx    context.Context //nolint:containedctx // cancels the running job
 	cancel context.CancelFunc
 }
 
@@ -153,12 +150,12 @@ func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 			a.queue = append(a.queue, m.ShardID)
 		}
 	case *GiveAway:
-		a.gaveAway() // there is one at a time
+		a.gaveAway() // only one request is active at a time
 		a.giveAway = m
 	case jobDone:
 		a.done(ctx, m)
 	case lookDue:
-		if len(a.queue) == 0 { // a round that takes longer goes on: the last shards would never have their turn
+		if len(a.queue) == 0 { // let a slow round finish, or the last shards would starve
 			a.queue = slices.Sorted(maps.Keys(a.since))
 			a.queue = append(a.queue, a.ledByDegraded()...)
 		}
@@ -210,8 +207,8 @@ func (a *Actor) Drained(ctx *runtime.Context) {
 	}
 }
 
-// behind returns a function that tells if a node is catching up in one of the
-// shards, which are led here.
+// behind returns a function that reports whether a node is catching up in any of the given shards,
+// which this node leads.
 func (a *Actor) behind(led []uint64) func(node int32) bool {
 	image, host := a.image, a.opts.Raft
 	return func(node int32) bool {
@@ -245,8 +242,8 @@ func ownReplica(image *metafsm.Image, s *metafsm.Shard, name string) uint64 {
 	return 0
 }
 
-// needsLook tells without asking Raft if there may be something to do: reading
-// a membership costs a round of heartbeats.
+// needsLook reports, without asking Raft, whether a shard may need a step. Reading the membership
+// costs a round of heartbeats.
 func needsLook(image *metafsm.Image, s *metafsm.Shard, opts Options) bool {
 	if !metafsmSettled(s) || s.Voters() < min(placement.WantedVoters(image, s, opts.Placement), len(s.Replicas)) {
 		return true
@@ -262,12 +259,12 @@ func needsLook(image *metafsm.Image, s *metafsm.Shard, opts Options) bool {
 	return s.Kind != metafsm.Meta && b != nil && b.Name != opts.Self && !b.Fenced && opts.Nodes.Recovered(b.ID)
 }
 
-// metafsmSettled tells if all members are voters or meant to stay non-voters.
+// metafsmSettled reports whether the metadata lists every member as a voter.
 func metafsmSettled(s *metafsm.Shard) bool {
 	return !slices.ContainsFunc(s.Replicas, func(r metafsm.Replica) bool { return r.Role != metafsm.Voter })
 }
 
-// look runs one step for a shard beside the actor.
+// look runs one step for a shard outside the actor.
 func (a *Actor) look(id uint64, f *facts) {
 	f.self = ownReplica(f.image, f.shard, a.opts.Self)
 	a.busy = true
@@ -280,8 +277,7 @@ func (a *Actor) look(id uint64, f *facts) {
 	})
 }
 
-// job finds out the next step for a shard and takes it. It touches nothing of
-// the actor but its options.
+// job determines and executes the next step for a shard. It uses no actor state except the options.
 func (a *Actor) job(ctx context.Context, id uint64, f *facts) (step, error) {
 	f.follow(a.opts.Raft)
 	f.assumeMembers()
@@ -318,7 +314,7 @@ func (a *Actor) done(ctx *runtime.Context, m jobDone) {
 	case m.err != nil && !errors.Is(m.err, context.Canceled):
 		ctx.Logger().Info().Err(m.err).Uint64("shard", m.shard).Stringer("step", m.did.kind).Msg("membership change failed; retrying")
 	case m.err == nil && m.did.kind == nothing:
-		delete(a.unseen, m.shard) // what is left shows in the metadata
+		delete(a.unseen, m.shard) // any further work is visible in the metadata
 	case m.err == nil:
 		switch {
 		case a.giveAway != nil:
@@ -332,7 +328,7 @@ func (a *Actor) done(ctx *runtime.Context, m jobDone) {
 	}
 }
 
-// giveNext gives away the next shard, or answers that all were tried.
+// giveNext transfers the leadership of the next shard, or calls Done if all were attempted.
 func (a *Actor) giveNext() {
 	for _, id := range slices.Sorted(maps.Keys(a.since)) {
 		s := a.image.Shard(id)
@@ -355,7 +351,7 @@ func (a *Actor) giveNext() {
 	a.gaveAway()
 }
 
-// giveOne hands one shard's leadership to a level voter.
+// giveOne transfers one shard's leadership to a caught-up voter.
 func (a *Actor) giveOne(ctx context.Context, id uint64, f *facts) error {
 	f.assumeMembers()
 	f.follow(a.opts.Raft)

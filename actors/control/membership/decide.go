@@ -37,7 +37,7 @@ func (k stepKind) String() string {
 	}[k]
 }
 
-// facts are what is known of a shard that this node leads.
+// facts is the input for deciding the next step of a shard that this node leads.
 type facts struct {
 	image    *metafsm.Image
 	shard    *metafsm.Shard
@@ -45,19 +45,18 @@ type facts struct {
 	members  raft.Members
 	progress map[uint64]raft.Progress
 	last     uint64 // index of the leader's last log entry
-	settled  bool   // leading for long enough to give leadership away
+	settled  bool   // has led long enough to transfer to the preferred replica
 	params   placement.Params
-	// behind tells if a node is catching up in any of the shards led here; nil:
-	// never.
+	// behind reports whether a node is catching up in any shard led here; nil means never.
 	behind func(node int32) bool
-	// offline tells if a node's replica cannot serve all of a shard; nil: never.
+	// offline reports whether a node's replica cannot serve all of a shard; nil means never.
 	offline func(shard uint64, node int32) bool
 	nodes   Nodes
-	// parting tells if a node is about to stop and gives up its votes; nil: never.
+	// parting reports whether a node is about to stop and gives up its votes; nil means never.
 	parting func(node int32) bool
 }
 
-// caughtUp tells if a replica holds nearly all of the leader's log.
+// caughtUp reports whether a replica has nearly all of the leader's log.
 func (f *facts) caughtUp(replica uint64) bool {
 	p, ok := f.progress[replica]
 	return ok && p.Level(f.last)
@@ -97,14 +96,14 @@ func (f *facts) note() step {
 		case r.Role == metafsm.Leaving && !f.votes(r.ReplicaID) && !f.follows(r.ReplicaID) && f.promote().kind == nothing:
 			return step{kind: forget, replica: r.ReplicaID}
 		case r.Role != metafsm.Leaving && removed && (r.Role == metafsm.NonVoter || f.shard.Voters() > 1):
-			// Its id can never come back; another replica takes its place.
+			// Its ID cannot be reused; another replica takes its place.
 			return step{kind: setRole, replica: r.ReplicaID, role: metafsm.Leaving}
 		}
 	}
 	return step{}
 }
 
-// add adds to Raft who is only in the metadata.
+// add adds to Raft a replica that is listed only in the metadata.
 func (f *facts) add() step {
 	for _, r := range f.shard.Replicas {
 		b := f.image.Broker(r.NodeID)
@@ -147,7 +146,7 @@ func (f *facts) defers(r metafsm.Replica) bool {
 	})
 }
 
-// leave takes members out of Raft that are to leave.
+// leave removes leaving members from Raft.
 func (f *facts) leave() step {
 	var self step
 	for _, r := range f.shard.Replicas {
@@ -167,9 +166,9 @@ func (f *facts) leave() step {
 	return self
 }
 
-// awaitsReplacement tells if the shard has fewer voters that stay than it wants,
-// and will get another. A voter that answers also waits for a successor that is away: else
-// a moment's absence of that one would cost the shard its third copy.
+// awaitsReplacement reports whether the shard has too few remaining voters and a replacement is
+// coming. A responsive voter also waits for an unreachable replacement; otherwise a brief outage of
+// that node would cost the shard its third replica.
 func (f *facts) awaitsReplacement(leaving metafsm.Replica) bool {
 	useful := len(f.members.Voters) > 2 && !f.parts(leaving) && (leaving.ReplicaID == f.self || f.progress[leaving.ReplicaID].Active)
 	stay := 0
@@ -182,7 +181,7 @@ func (f *facts) awaitsReplacement(leaving metafsm.Replica) bool {
 		(placement.ReplacementComing(f.image, f.shard) || useful && placement.AbsentSuccessor(f.image, f.shard) != 0)
 }
 
-// canSpare tells if a majority of the other voters answers.
+// canSpare reports whether a majority of the other voters is responding.
 func (f *facts) canSpare(replica uint64) bool {
 	others, there := 0, 0
 	for id := range f.members.Voters {
@@ -197,9 +196,9 @@ func (f *facts) canSpare(replica uint64) bool {
 	return there > others/2
 }
 
-// removeForgotten takes out of Raft what the metadata has forgotten: an addition
-// whose outcome was unknown can take effect after that. Raft takes no second replica
-// on a node, so that the next one there has to wait for it.
+// removeForgotten removes from Raft a replica that the metadata no longer lists: an addition with
+// an unknown outcome can take effect late. Raft allows one replica per node, so it would block the
+// next replica on that node.
 func (f *facts) removeForgotten() step {
 	for _, members := range []map[uint64]string{f.members.NonVoters, f.members.Voters} {
 		for _, id := range slices.Sorted(maps.Keys(members)) {
@@ -211,9 +210,9 @@ func (f *facts) removeForgotten() step {
 	return step{}
 }
 
-// release has a node that is about to stop leave the shard if the other voter could do nothing
-// without it. That one leads, so it has all that was committed. The metadata decide if it may be
-// the last one: it could be leaving itself by now.
+// release marks the replica on a stopping node as leaving if the only other voter would lose quorum
+// without it. That voter is the leader, so it has every committed entry. The metadata decides
+// whether it may be the last voter, because it could be leaving too by now.
 func (f *facts) release() step {
 	if !placement.Releases(f.image) || len(f.members.Voters) != 2 {
 		return step{}
@@ -228,7 +227,7 @@ func (f *facts) release() step {
 
 func (f *facts) parts(r metafsm.Replica) bool { return f.parting != nil && f.parting(r.NodeID) }
 
-// yield gives leadership away that this node's replica is not fit for.
+// yield transfers leadership if the local replica cannot serve all of the shard.
 func (f *facts) yield() step {
 	for _, r := range f.shard.Replicas {
 		if r.ReplicaID != f.self || f.isFit(r) {
@@ -241,14 +240,14 @@ func (f *facts) yield() step {
 	return step{}
 }
 
-// isFit tells if a replica can serve all of the shard.
+// isFit reports whether a replica can serve all of the shard.
 func (f *facts) isFit(r metafsm.Replica) bool {
 	return f.offline == nil || !f.offline(f.shard.ID, r.NodeID)
 }
 
-// prefer gives leadership back to the preferred replica, and away from a node
-// that is drained. A node that is still catching up elsewhere has enough to do, and
-// one that served badly has to rest first.
+// prefer transfers leadership away from a drained node, or back to the preferred replica. It waits
+// while that replica's node is catching up in another shard or has not yet recovered from being
+// degraded.
 func (f *facts) prefer() step {
 	if f.cordoned(f.self) {
 		if to := f.successor(); to != 0 && !f.cordoned(to) {
@@ -263,7 +262,7 @@ func (f *facts) prefer() step {
 	return step{kind: transfer, replica: first.ReplicaID}
 }
 
-// cordoned tells if a member is on a node that is to get nothing new.
+// cordoned reports whether a member is on a cordoned node.
 func (f *facts) cordoned(replica uint64) bool {
 	for _, r := range f.shard.Replicas {
 		if b := f.image.Broker(r.NodeID); r.ReplicaID == replica && b != nil {

@@ -1,13 +1,12 @@
-// Package membership holds the actor that makes the Raft membership of the
-// shards that this node leads what the metadata say, and gives leadership back
-// to the preferred replica.
+// Package membership reconciles the Raft membership of the shards that this node leads with the
+// metadata, and returns leadership to the preferred replica.
 //
-// The metadata decide, Raft follows: a replica is first listed as a non-voter,
-// then added to the Raft group, promoted in Raft once it is level with the
-// leader, and then called a voter; it is called leaving, then removed from Raft,
-// and then forgotten. Each step can be repeated and is found out by comparing
-// the two, so whoever leads the shard goes on where the last leader stopped.
+// The metadata decides and Raft follows. A new replica is listed as a non-voter, added to the Raft
+// group, promoted in Raft once it has caught up, and then listed as a voter. A departing replica is
+// listed as leaving, removed from Raft, and then removed from the metadata. Each step is idempotent
+// and is derived by comparing the two memberships, so a new leader continues where the previous one
+// stopped.
 //
-// One job runs at a time, on a goroutine of the actor's, because changes of a
-// Raft group wait for its quorum.
+// The actor runs one job at a time on a separate goroutine, because a Raft membership change waits
+// for a quorum.
 package membership

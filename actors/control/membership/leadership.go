@@ -8,20 +8,20 @@ import (
 	"chronik/cluster/raft"
 )
 
-// Nodes compares nodes by how well they serve. It must be goroutine-safe.
+// Nodes reports the health of the nodes. It must be goroutine-safe.
 type Nodes interface {
-	// Healthier tells if node a would serve a shard with these members clearly better than
-	// node b, and has done so for a while.
+	// Healthier reports whether node a has for some time been clearly a better leader than node b
+	// for a shard with these members.
 	Healthier(a, b int32, members []int32) bool
-	// Recovered tells if a node that served badly has served well again for long enough.
+	// Recovered reports whether a node has been healthy long enough to receive leadership.
 	Recovered(node int32) bool
-	// DegradedFor returns how long a node has served clearly worse than others, 0 if it does not.
+	// DegradedFor returns how long a node has been degraded, or 0 if it is not.
 	DegradedFor(node int32) time.Duration
-	// Stops tells if a node is stopping or has stopped, though Raft may not have noticed yet.
+	// Stops reports whether a node is stopping or has stopped, which Raft may not have noticed yet.
 	Stops(node int32) bool
 }
 
-// equalHealth are nodes of which nobody knows how they serve.
+// equalHealth is the Nodes that treats all nodes as healthy.
 type equalHealth struct{}
 
 func (equalHealth) Healthier(int32, int32, []int32) bool { return false }
@@ -29,12 +29,12 @@ func (equalHealth) Recovered(int32) bool                 { return true }
 func (equalHealth) DegradedFor(int32) time.Duration      { return 0 }
 func (equalHealth) Stops(int32) bool                     { return false }
 
-// deposeAfter is how long a node may lead that others outdo. It gives its leaders away long
-// before, unless it hangs too badly for that.
+// deposeAfter is how long a degraded node may lead before a follower takes over. The node transfers
+// leadership itself much earlier, unless it hangs.
 const deposeAfter = 10 * time.Second
 
-// heir returns this node's replica of a shard if it should take leadership from another
-// node that does not give it away; 0 if not. Of several heirs the first ones come first.
+// heir returns this node's replica of a shard if it should take leadership from a degraded leader,
+// or 0. Replicas earlier in the list act first.
 func (a *Actor) heir(s *metafsm.Shard) uint64 {
 	self, leader := a.image.BrokerByName(a.opts.Self), a.opts.Leader(s.ID)
 	if self == nil || self.Cordoned || leader == 0 || leader == self.ID || a.opts.Offline(s.ID, self.ID) {
@@ -49,7 +49,7 @@ func (a *Actor) heir(s *metafsm.Shard) uint64 {
 	return 0
 }
 
-// ledByDegraded returns the shards that this node should take from others.
+// ledByDegraded returns the shards whose leadership this node should take over.
 func (a *Actor) ledByDegraded() (ids []uint64) {
 	if a.image == nil {
 		return nil
@@ -62,8 +62,8 @@ func (a *Actor) ledByDegraded() (ids []uint64) {
 	return ids
 }
 
-// depose asks Raft to hand a shard to this node's replica. Raft's part of the leader does
-// that also when all else there hangs.
+// depose asks Raft to transfer a shard's leadership to this node's replica. The leader's Raft layer
+// handles the request even if the rest of that node hangs.
 func (a *Actor) depose(id, heir uint64) {
 	a.busy = true
 	self := a.self
@@ -82,8 +82,8 @@ func membersOf(s *metafsm.Shard) []int32 {
 	return out
 }
 
-// hasHealthierVoter tells if a voter of a shard is on a node that serves it clearly better than
-// this one, and may be given leadership.
+// hasHealthierVoter reports whether a voter of the shard is on a recovered node that is clearly
+// healthier than this one.
 func hasHealthierVoter(nodes Nodes, s *metafsm.Shard, self int32) bool {
 	members := membersOf(s)
 	for _, r := range s.Replicas {
@@ -94,8 +94,7 @@ func hasHealthierVoter(nodes Nodes, s *metafsm.Shard, self int32) bool {
 	return false
 }
 
-// better returns the replica to which leadership goes because its node serves the shard
-// clearly better than this one; 0 if there is none.
+// better returns a replica on a clearly healthier node to transfer leadership to, or 0.
 func (f *facts) better() uint64 {
 	own, ok := f.replica(f.self)
 	if !ok {
@@ -115,8 +114,8 @@ func (f *facts) successor() uint64 {
 	return f.best(func(metafsm.Replica) bool { return true })
 }
 
-// best returns the first of the other replicas that may lead and are suitable, unless the
-// node of a later one serves clearly better; 0 if there is none.
+// best returns the first other replica that may lead and is suitable, unless a later one is on a
+// clearly healthier node. It returns 0 if there is none.
 func (f *facts) best(suitable func(metafsm.Replica) bool) uint64 {
 	var best metafsm.Replica
 	for _, r := range f.shard.Replicas {
@@ -128,7 +127,7 @@ func (f *facts) best(suitable func(metafsm.Replica) bool) uint64 {
 	return best.ReplicaID
 }
 
-// deserves tells if a replica may get its leadership back from this node.
+// deserves reports whether a replica's node is healthy enough to regain leadership from this node.
 func (f *facts) deserves(r metafsm.Replica) bool {
 	own, _ := f.replica(f.self)
 	return f.nodes.Recovered(r.NodeID) && !f.nodes.Healthier(own.NodeID, r.NodeID, membersOf(f.shard))
@@ -143,8 +142,8 @@ func (f *facts) replica(id uint64) (metafsm.Replica, bool) {
 	return metafsm.Replica{}, false
 }
 
-// assumeMembers takes the members from the metadata. To ask Raft takes long on a node that
-// serves badly, and Raft itself refuses a target that does not vote.
+// assumeMembers takes the members from the metadata. Reading them from Raft is slow on a degraded
+// node, and Raft rejects a transfer to a non-voter anyway.
 func (f *facts) assumeMembers() {
 	f.members.Voters = make(map[uint64]string)
 	for _, r := range f.shard.Replicas {
@@ -152,7 +151,7 @@ func (f *facts) assumeMembers() {
 	}
 }
 
-// follow notes how far the others follow this node.
+// follow reads the followers' replication progress.
 func (f *facts) follow(host Raft) {
 	f.progress = make(map[uint64]raft.Progress)
 	for _, p := range host.Progress(f.shard.ID) {

@@ -16,12 +16,12 @@ import (
 )
 
 var (
-	// ErrNotReady tells that no leader of the metadata shard took the command in time.
-	// It was not proposed.
+	// ErrNotReady means that no leader of the metadata shard accepted the command in time. It was
+	// not proposed.
 	ErrNotReady = errors.New("metadata: no leader")
-	// ErrUnknownOutcome tells that the command was proposed and may take effect later.
+	// ErrUnknownOutcome means that the command was proposed and may take effect later.
 	ErrUnknownOutcome = errors.New("metadata: outcome of the command is unknown")
-	// ErrClosing tells that the node is stopping.
+	// ErrClosing means that the node is stopping.
 	ErrClosing = errors.New("metadata: node is stopping")
 )
 
@@ -29,19 +29,19 @@ var (
 type Options struct {
 	// Origin is a random number that no other process of the cluster uses.
 	Origin uint64
-	// NewProposer creates the access to the metadata shard. Raft takes a
-	// proposal to the leader, wherever that is.
+	// NewProposer creates the proposer for the metadata shard. Raft forwards proposals to the
+	// leader.
 	NewProposer func(onLost func(token uint64)) commit.Proposer
-	// Leader returns who leads the shard now, as Raft sees it. The actor asks
-	// when it starts; later changes reach it as messages.
+	// Leader returns the shard's current leader according to Raft. The actor calls it at startup
+	// and receives later changes as messages.
 	Leader func() raft.LeaderInfo
-	// Leaderless is called on the actor's turn every two seconds in which no leader
-	// is known. It must not wait.
+	// Leaderless is called on the actor's turn every two seconds while no leader is known. It must
+	// not block.
 	Leaderless func()
 }
 
-// window is how many proposals may be unresolved. The oldest is never further
-// behind the newest than the state machine remembers (see replica.Meta).
+// window limits the range of unresolved proposal IDs to what the state machine can deduplicate (see
+// replica.Meta).
 const window = 64
 
 const (
@@ -55,16 +55,16 @@ const (
 	leaderlessInterval = 2 * time.Second
 )
 
-// Propose asks for a change of the metadata. Reply must have room for one
-// value and receives exactly one. It may be sent once.
+// Propose requests a metadata change. Reply must have capacity for one value and receives exactly
+// one. A Propose may be sent only once.
 type Propose struct {
 	Command metafsm.Command
 	Timeout time.Duration
 	Reply   chan<- Reply
 
-	due      time.Time   // when the time is up, by Context.Steady
+	due      time.Time   // the deadline, on Context.Steady
 	answered atomic.Bool // the runtime may fail a message that was answered
-	// told is closed behind reply for a [Client], which has no Reply.
+	// told is closed after reply is set. A [Client] uses it instead of Reply.
 	told  chan struct{}
 	reply Reply
 }
@@ -72,7 +72,7 @@ type Propose struct {
 // Reply is the outcome of a proposal.
 type Reply struct {
 	Result metafsm.Result
-	Err    error // set if the command was not applied as far as is known
+	Err    error // set if the command is not known to have been applied
 }
 
 // Fail answers a proposal that the runtime could not deliver.
@@ -90,14 +90,14 @@ func (p *Propose) answer(r Reply) {
 	close(p.told)
 }
 
-// Applied tells the result of an applied command.
+// Applied carries the result of an applied command.
 type Applied struct {
 	Origin, ID uint64
 	Result     metafsm.Result
 }
 
-// ReplicaRemoved tells that the node's replica of the metadata has applied its own
-// removal: it will know no leader any more.
+// ReplicaRemoved reports that the local metadata replica has applied its own removal and will learn
+// of no further leader.
 type ReplicaRemoved struct{}
 
 type lost struct{ token uint64 }
@@ -113,8 +113,8 @@ type flight struct {
 	id    uint64
 	p     *Propose
 	cmd   []byte
-	token uint64    // of the last time it was proposed
-	at    time.Time // when that was; zero if it has to be proposed
+	token uint64    // of the latest attempt
+	at    time.Time // time of the latest attempt; zero if another is due
 	sent  bool      // it was proposed at least once
 }
 
@@ -131,12 +131,11 @@ type Actor struct {
 	lonely   *runtime.Timer // armed while no leader is known
 }
 
-// counts are shared by the instances of an actor, of which one lives at a time.
+// counts is shared by the successive instances of an actor.
 type counts struct{ id, token uint64 }
 
-// Producer returns the actor's producer. Its instances number their proposals
-// in one sequence: what became of a proposal of an earlier instance must not be
-// taken for an answer to a later one's.
+// Producer returns the actor's producer. Its instances number their proposals in one sequence, so
+// that the result of an earlier instance's proposal is not mistaken for that of a later one.
 func Producer(opts Options) func() runtime.Actor {
 	c := new(counts)
 	return func() runtime.Actor { return &Actor{opts: opts, counts: c} }
@@ -157,8 +156,7 @@ func (a *Actor) Stopping(*runtime.Context) { a.failAll(ErrClosing) }
 // Abandon implements runtime.Abandoner.
 func (a *Actor) Abandon(*runtime.Context, error) { a.failAll(ErrNotReady) }
 
-// failAll answers everything that the instance holds; notProposed is for what it
-// never proposed.
+// failAll fails every pending request. Those that were never proposed get the error notProposed.
 func (a *Actor) failAll(notProposed error) {
 	if a.proposer != nil {
 		a.proposer.Close()
@@ -172,8 +170,8 @@ func (a *Actor) failAll(notProposed error) {
 	a.waiting, a.flights = nil, nil
 }
 
-// unresolved returns what to answer if nothing more is done: err if the
-// command never reached Raft.
+// unresolved returns the error for an abandoned flight: err if the command never reached Raft,
+// otherwise ErrUnknownOutcome.
 func (f *flight) unresolved(err error) error {
 	if f.sent {
 		return ErrUnknownOutcome
@@ -228,7 +226,7 @@ func (a *Actor) Drained(ctx *runtime.Context) {
 		if errors.Is(err, raft.ErrNotReady) {
 			return // the sweep tries again
 		}
-		if err != nil { // it never will be: those behind it must not wait
+		if err != nil { // a permanent error must not block later proposals
 			ctx.Logger().Warn().Err(err).Msg("metadata proposal rejected")
 			a.flights = slices.Delete(a.flights, i, i+1)
 			i--
@@ -237,7 +235,7 @@ func (a *Actor) Drained(ctx *runtime.Context) {
 	}
 }
 
-// number turns waiting commands into flights as far as there is room.
+// number turns waiting commands into flights while the window allows.
 func (a *Actor) number() {
 	for len(a.waiting) > 0 && (len(a.flights) == 0 || a.counts.id-a.flights[0].id < window-1) {
 		p := a.waiting[0]
@@ -301,8 +299,8 @@ func (a *Actor) setLeader(m raft.LeaderInfo) {
 	}
 }
 
-// lost has a proposal that Raft has dropped repeated at the next sweep. A leader that
-// hands its leadership over drops proposals for some milliseconds.
+// lost schedules a proposal that Raft dropped for the next sweep. A leader drops proposals for some
+// milliseconds during a leadership transfer.
 func (a *Actor) lost(token uint64) {
 	for _, f := range a.flights {
 		if f.token == token {
@@ -341,11 +339,11 @@ type Client struct {
 	work runtime.Work
 }
 
-// NewClient returns a client of the actor, whose callers wait as work does.
+// NewClient returns a client of the actor. Its callers block through work.
 func NewClient(ref *runtime.Ref, work runtime.Work) *Client { return &Client{ref: ref, work: work} }
 
-// Propose proposes a command and waits for its result. The error is nil if the
-// command was applied; the result then tells if the state machine accepted it.
+// Propose proposes a command and waits for its result. The error is nil if the command was applied;
+// the result then reports whether the state machine accepted it.
 func (c *Client) Propose(ctx context.Context, cmd metafsm.Command) (metafsm.Result, error) {
 	left, ok := c.work.Left(ctx)
 	if !ok {
@@ -362,8 +360,8 @@ func (c *Client) Propose(ctx context.Context, cmd metafsm.Command) (metafsm.Resu
 // goTimeout bounds a proposal of Go.
 const goTimeout = 10 * time.Second
 
-// Go proposes a command for a caller that must not wait. done is called once,
-// beside the caller; it only hands over.
+// Go proposes a command without blocking. done is called once, on another goroutine, and must not
+// block.
 func (c *Client) Go(cmd metafsm.Command, done func(Reply)) {
 	c.work.Go("proposal", func() {
 		ctx, cancel := c.work.Within(context.Background(), goTimeout)

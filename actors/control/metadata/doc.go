@@ -1,9 +1,7 @@
-// Package metadata holds the actor through which this node changes the
-// cluster's metadata.
+// Package metadata proposes changes to the cluster's metadata on behalf of this node.
 //
-// Readers never ask the actor: the metadata replica publishes an immutable
-// image for each applied command, and [Actor] only carries proposals to the
-// metadata shard and their results back. A proposal that was lost, or whose
-// outcome is unknown, is answered as such; commands are idempotent or refused
-// when repeated, so the asker may try again.
+// Readers do not use the actor: the metadata replica publishes an immutable image after each
+// applied command. [Actor] only carries proposals to the metadata shard and returns their results.
+// It reports a lost proposal or an unknown outcome as such. A repeated command is either idempotent
+// or rejected, so the caller may retry.
 package metadata

@@ -1,29 +1,27 @@
-// Package discovery holds the actor that owns the node's view of who is in the
-// cluster: which nodes there are, where they listen, which of them are there
-// now. It turns what cluster/gossip hands over into an immutable [View], keeps
-// joining until everybody is found, and remembers peers across restarts.
+// Package discovery maintains this node's view of the cluster: which nodes exist, their addresses,
+// and which are alive. It turns events from cluster/gossip into an immutable [View], retries joins
+// until all nodes are found, and persists peers across restarts.
 //
-// # What the view is for
+// # Use of the view
 //
-// Addresses and hints. A node that the view calls gone may be alive behind a
-// partition and may lead: leadership, membership and fencing come from Raft.
-// [Discovery.Resolve] therefore answers for gone nodes, too.
+// The view provides addresses and hints. A node that it lists as gone may be alive behind a
+// partition and may be a leader: leadership, membership and fencing come from Raft.
+// [Discovery.Resolve] therefore also resolves such nodes.
 //
 // # Joining
 //
-// One goroutine joins at a time, off the actor, because it resolves names and
-// connects. Alone, it tries the seeds with a growing backoff. While somebody who
-// is known is missing, it tries the seeds and the missing ones every 10 to 15 s:
-// after a partition two halves of a gossip cluster never find each other by
-// themselves. With everybody there it still looks at the seeds once a minute, for
-// two halves that never met know nothing of each other.
+// Joins resolve names and open connections, so they run outside the actor, one at a time. A node
+// without peers tries the seeds with increasing backoff. While a known node is missing, it tries
+// the seeds and the missing nodes every 10 to 15 s, because the two sides of a healed partition do
+// not find each other on their own. With all nodes present it still tries the seeds once a minute,
+// because two groups that have never met do not know of each other.
 //
-// # What it never does
+// # Guarantees
 //
-// Show a node of another cluster, or an older life of a node than one it has
-// shown: boot epochs only rise. Block its turn. Fail because of an address that
-// cannot be reached or a damaged peers file; both are logged, at a bounded rate.
+// The view never contains a node of another cluster, and a node's boot epoch in it never decreases.
+// The actor never blocks. An unreachable address or a corrupt peers file is logged at a bounded
+// rate and is not a failure.
 //
-// Who may call: the composition root creates a [Discovery], opens gossip with
-// its Post, and starts it. Everybody may read View and Resolve.
+// The composition root creates a [Discovery], opens gossip with its Post method, and starts it. Any
+// goroutine may call View and Resolve.
 package discovery

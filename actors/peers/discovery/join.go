@@ -55,7 +55,7 @@ func (a *actor) targets(ctx *runtime.Context) []string {
 	return out
 }
 
-// startJoin runs one join, unless one is under way.
+// startJoin runs one join, unless one is in progress.
 func (a *actor) startJoin(ctx *runtime.Context) {
 	a.prune(ctx.Now())
 	a.recheck = false

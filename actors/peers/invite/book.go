@@ -10,11 +10,11 @@ import (
 	"chronik/actors/peers/link"
 )
 
-// openMax bounds the invitations that wait for their nodes.
+// openMax limits the number of unused invitations.
 const openMax = 1000
 
-// Book has the invitations that a node has made and that nobody has used. It is in memory alone.
-// The zero value is ready for use, by any goroutine.
+// Book holds, in memory only, the unused invitations that a node has issued. The zero value is
+// ready for use and goroutine-safe.
 type Book struct {
 	mu   sync.Mutex
 	open map[link.Ticket]invitation
@@ -25,7 +25,8 @@ type invitation struct {
 	end    time.Time
 }
 
-// Issue makes a token that stands for gift for some time. links and gossip are the node's addresses.
+// Issue returns a token that can be redeemed for gift during life. links and gossip are this node's
+// addresses.
 func (b *Book) Issue(links, gossip string, gift []byte, now time.Time, life time.Duration) (*Token, error) {
 	t := &Token{Links: links, Gossip: gossip}
 	rand.Read(t.secret[:])
@@ -49,7 +50,8 @@ func (b *Book) Clear() {
 	clear(b.open)
 }
 
-// Take returns the answer for who names an invitation, and forgets that. It is nil if there is none.
+// Take removes an invitation and returns its encrypted payload, or nil if it is unknown or has
+// expired.
 func (b *Book) Take(name link.Ticket, now time.Time) []byte {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -1,8 +1,9 @@
-// Package invite hands what the nodes of a locked cluster have in common to a new one that has
-// a token.
+// Package invite transfers the shared secrets of a secured cluster to a new node that presents a
+// token.
 //
-// A member makes the token and remembers it in its [Book]. The new node has no certificate yet
-// and knows no authority, so the token's secret is all that the two trust: the new node names the
-// invitation by a hash of it, and the answer is sealed with another one. Who listens or stands
-// between them learns nothing, and can make the new node join no other cluster.
+// A member issues the token and records it in its [Book]. The new node has neither a certificate
+// nor a trusted CA yet, so the token's secret is the only basis of trust. The new node identifies
+// the invitation by one hash of the secret, and the response is encrypted with a key derived from
+// another. An eavesdropper or a man in the middle learns nothing and cannot make the node join a
+// different cluster.
 package invite

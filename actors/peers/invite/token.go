@@ -19,25 +19,24 @@ import (
 
 // Token is an invitation for one node.
 type Token struct {
-	Links  string // address of the member that has made it
+	Links  string // link address of the issuing member
 	Gossip string // where the new node joins
 	secret [secretBytes]byte
 }
 
 const (
 	secretBytes = 24
-	// prefix tells people and scanners of secrets what a token is.
+	// prefix makes a token recognizable to users and secret scanners.
 	prefix = "chronik-invite-"
 )
 
-// Text returns the token as people pass it on. It has a checksum: tokens get cut when they
-// are copied.
+// Text returns the token in printable form. It includes a checksum to detect truncated copies.
 func (t *Token) Text() string {
 	raw := fmt.Appendf(bytes.Clone(t.secret[:]), "%s %s", t.Links, t.Gossip)
 	return prefix + base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(raw, crc32.ChecksumIEEE(raw)))
 }
 
-// errNoToken does not quote what it is about, which may be a secret all the same.
+// errNoToken does not quote the input, which may still be a secret.
 var errNoToken = errors.New("invalid or incomplete token; copy the whole output of 'chronik secure invite'")
 
 // Parse reads what [Token.Text] returns, also if a terminal has broken it into lines.
@@ -55,11 +54,11 @@ func Parse(text string) (*Token, error) {
 	return t, nil
 }
 
-// ErrUnknown is why a token is of no use.
+// ErrUnknown is returned for a token that cannot be redeemed.
 var ErrUnknown = errors.New("the invitation has expired or was already used, or the node that issued it has restarted: " +
 	"create a new one with 'chronik secure invite'")
 
-// Redeem asks the member for what the token stands for. That works once.
+// Redeem fetches the token's payload from the issuing member. It succeeds only once.
 func (t *Token) Redeem(ctx context.Context) ([]byte, error) {
 	sealed, err := link.Visit(ctx, t.Links, t.name())
 	if err != nil {
@@ -76,7 +75,7 @@ func (t *Token) open(sealed []byte) ([]byte, error) {
 	return gift, nil
 }
 
-// name returns what the invitation is known by.
+// name returns the invitation's identifier.
 func (t *Token) name() link.Ticket { return t.derive("name") }
 
 func (t *Token) cipher() cipher.AEAD {

@@ -13,21 +13,20 @@ import (
 
 // Messages of a link.
 type (
-	// wake tells that a lane is wanted, that addresses changed, or that the
-	// peer is there.
+	// wake signals that a lane is needed, that addresses have changed, or that the peer is alive.
 	wake struct{ alive bool }
 	// beat is the timer of pings and timeouts.
 	beat struct{}
-	// laneDue is a lane's timer: dial again, or give up dialing.
+	// laneDue is a lane's timer: the backoff has elapsed or the dial has timed out.
 	laneDue struct{ lane raft.Lane }
-	// dialed is the end of a dial.
+	// dialed is the result of a dial.
 	dialed struct {
 		hello  hello
 		conn   conn
 		answer answer
 		err    error
 	}
-	// laneLost tells that a connection has ended.
+	// laneLost reports that a connection has closed.
 	laneLost struct {
 		lane raft.Lane
 		gen  uint64
@@ -38,7 +37,7 @@ type (
 // MessageClass implements runtime.Classed.
 func (*dialed) MessageClass() runtime.Class { return runtime.Reliable }
 
-// Fail implements runtime.Failer: nobody is left to take the connection.
+// Fail implements runtime.Failer. It closes the connection, which has no owner.
 func (d *dialed) Fail(error) {
 	if d.conn != nil {
 		d.conn.close()
@@ -48,15 +47,14 @@ func (d *dialed) Fail(error) {
 // MessageClass implements runtime.Classed.
 func (*laneLost) MessageClass() runtime.Class { return runtime.Reliable }
 
-// refusedError is the peer's reason not to talk to this node, or this node's
-// not to talk to who answered.
+// refusedError is a handshake rejection, by the peer or by this node.
 type refusedError struct{ sentence string }
 
 func (e *refusedError) Error() string { return "refused: " + e.sentence }
 
 var errUnresolved = errors.New("no address is known")
 
-// laneState is what a lane does.
+// laneState is the connection state of a lane.
 type laneState uint8
 
 const (
@@ -70,7 +68,7 @@ const (
 type laneLink struct {
 	id       raft.Lane
 	state    laneState
-	gen      uint64 // of the dial under way or the connection
+	gen      uint64 // of the pending dial or the connection
 	hello    hello
 	addr     string // that was dialed last
 	cancel   func()
@@ -93,8 +91,8 @@ type link struct {
 
 func newLink(p *peer) *link { return &link{p: p, n: p.n} }
 
-// Started implements runtime.Starter. After a restart the connections of the
-// earlier instance are closed: their news would not be understood.
+// Started implements runtime.Starter. After a restart it closes the previous instance's
+// connections, whose events it could not interpret.
 func (l *link) Started(ctx *runtime.Context) {
 	l.self = ctx.Self()
 	for i := range l.lanes {
@@ -120,7 +118,7 @@ func (l *link) Stopping(*runtime.Context) {
 	l.p.note(errStopped)
 }
 
-// Abandon implements runtime.Abandoner: dials under way lead nowhere now.
+// Abandon implements runtime.Abandoner. It cancels pending dials.
 func (l *link) Abandon(*runtime.Context, error) {
 	for i := range l.lanes {
 		if cancel := l.lanes[i].cancel; cancel != nil {
@@ -183,7 +181,7 @@ func (l *link) dial(ctx *runtime.Context, lane raft.Lane) {
 func (l *link) dialed(ctx *runtime.Context, m *dialed) {
 	ll := &l.lanes[m.hello.lane]
 	if ll.state != laneDialing || ll.gen != m.hello.generation {
-		m.Fail(nil) // given up meanwhile
+		m.Fail(nil) // the dial was cancelled in the meantime
 		return
 	}
 	ll.timer.Stop()
@@ -217,7 +215,7 @@ func (l *link) dialed(ctx *runtime.Context, m *dialed) {
 	l.p.note(nil)
 }
 
-// failed plans the next dial of a lane.
+// failed schedules the next dial of a lane.
 func (l *link) failed(ctx *runtime.Context, ll *laneLink, err error) {
 	t := &l.n.opts.Timing
 	var refused *refusedError
@@ -247,7 +245,7 @@ func (l *link) failed(ctx *runtime.Context, ll *laneLink, err error) {
 	}
 }
 
-// drop ends whatever a lane does; it is idle afterwards.
+// drop cancels a lane's dial or closes its connection, and leaves it idle.
 func (l *link) drop(ll *laneLink, err error) {
 	ll.timer.Stop()
 	if ll.cancel != nil {
@@ -280,8 +278,8 @@ func (l *link) lost(ctx *runtime.Context, m *laneLost) {
 	}
 }
 
-// broken handles the end of a connection. Without the urgent lane the peer is
-// lost, and all lanes begin anew.
+// broken handles a closed connection. Losing the urgent lane means losing the peer, and resets all
+// lanes.
 func (l *link) broken(ctx *runtime.Context, ll *laneLink, err error) {
 	l.drop(ll, err)
 	if ll.id != raft.LaneUrgent {
@@ -297,9 +295,8 @@ func (l *link) broken(ctx *runtime.Context, ll *laneLink, err error) {
 	l.failed(ctx, ll, err)
 }
 
-// woken looks after lanes that are wanted, and cuts a pause short if the peer
-// has shown itself or is somewhere else now: who answered at the old address, if
-// anybody did, was another one.
+// woken dials the lanes that are needed. It skips the backoff if the peer has connected to this
+// node or has a new address, since failures at the old address say nothing about the new one.
 func (l *link) woken(ctx *runtime.Context, alive bool) {
 	ll := &l.lanes[raft.LaneUrgent]
 	addr, known := l.n.opts.Resolve(l.p.name)
@@ -315,7 +312,7 @@ func (l *link) woken(ctx *runtime.Context, alive bool) {
 	}
 }
 
-// tick pings and finds out who is silent.
+// tick sends pings and detects silent lanes.
 func (l *link) tick(ctx *runtime.Context) {
 	now := l.n.now()
 	l.beat.Reset(l.n.opts.Timing.Heartbeat)
@@ -336,7 +333,7 @@ func (l *link) tick(ctx *runtime.Context) {
 		}
 		s := ll.session
 		if ll.id != raft.LaneUrgent && s.out.asking() {
-			// A long frame takes its time on a slow line. Its writer finds out if nothing moves.
+			// A large frame takes long on a slow network. Its writer detects a stall.
 			s.heard.Store(int64(now))
 		}
 		switch {
@@ -350,7 +347,7 @@ func (l *link) tick(ctx *runtime.Context) {
 	}
 }
 
-// forgotten tells if the peer has had no address for long.
+// forgotten reports whether the peer has had no address for GoneAfter.
 func (l *link) forgotten(now time.Duration) bool {
 	if _, ok := l.n.opts.Resolve(l.p.name); ok {
 		l.gone = 0

@@ -8,22 +8,22 @@
 //	                         snapshot ═══ frames, calls ═══▶  inbound snapshot
 //	inbound …                ◀══ the same, dialed by n2 ═══   link actor n1
 //
-// Each node sends over the connections it dialed and receives over those it
-// accepted; only answers (of calls, of pings) travel back. So both directions
-// are alike and no connection is ever shared out between two owners.
+// A node sends over the connections that it dialed and receives over those that
+// it accepted; only responses to calls and pings travel back. Both directions
+// therefore work the same way, and every connection has a single owner.
 //
-// Each lane is a TCP connection with a byte window of its own: a peer that does
-// not read fills only its own windows, then [Network.Post] says no, and votes
-// never wait behind log entries. [Network.Call] ends exactly once, with the
-// answer, [ErrUnreachable] (never sent) or [ErrUnknownOutcome].
+// Each lane is a TCP connection with its own byte window. A peer that stops
+// reading fills only its own windows, after which [Network.Post] returns false,
+// and votes never wait behind log entries. [Network.Call] completes exactly once:
+// with the response, [ErrUnreachable] (not executed) or [ErrUnknownOutcome].
 //
-// # Who does what
+// # Concurrency
 //
-// The actor decides: when to dial, which connection is the lane's, when a peer
-// is down. It never blocks; dialing, reading and writing are goroutines of the
-// connection, which tell it what happened. Generations tell late news from
-// current: each dial has a number that never comes back, also not when the
-// actor restarts, and the accepting side keeps only the newest per lane.
+// The actor decides when to dial, which connection serves a lane and when a peer
+// is down. It never blocks: each connection has goroutines that dial, read and
+// write, and that report to the actor. Generations identify stale events: each
+// dial has a number that is never reused, even after an actor restart, and the
+// accepting side keeps only the newest connection per lane.
 //
-// What another node sends may close a connection; it never ends the process.
+// Input from another node can close a connection but never terminates the process.
 package link

@@ -154,7 +154,7 @@ func (f *Faults) strike(peer, what string) {
 
 func (f *Faults) unused() bool { return !f.armed.Load() }
 
-// cut tells if connections of that lane are cut in a direction.
+// cut reports whether connections of that lane are cut in a direction.
 func (f *Faults) cut(peer string, lane raft.Lane, dir Direction) bool {
 	if f.unused() {
 		return false

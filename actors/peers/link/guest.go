@@ -32,7 +32,7 @@ func withGuests(c *tls.Config) *tls.Config {
 	return c
 }
 
-// isGuest tells if a connection is encrypted and its client has shown no certificate.
+// isGuest reports whether a connection is encrypted and its client has shown no certificate.
 func isGuest(nc net.Conn) bool {
 	tc, ok := nc.(*tls.Conn)
 	return ok && len(tc.ConnectionState().PeerCertificates) == 0

@@ -42,7 +42,7 @@ type hello struct {
 	cluster    string
 }
 
-// newer tells if a connection makes another one of the same peer obsolete.
+// newer reports whether a connection makes another one of the same peer obsolete.
 func (h *hello) newer(than hello) bool {
 	return h.epoch > than.epoch || h.epoch == than.epoch && h.lane == than.lane && h.generation > than.generation
 }

@@ -37,25 +37,25 @@ type Network struct {
 	authenticated authenticated
 }
 
-// registry is what a network knows of its peers and accepted connections.
+// registry holds a network's peers and accepted connections.
 type registry struct {
 	peers atomic.Pointer[map[string]*peer] // replaced as a whole, under mu
 
 	mu      sync.Mutex // guards the rest
 	inbound map[*inbound]struct{}
 	seen    map[string]*seen
-	refused map[string]string // the last sentence a name was refused with
+	refused map[string]string // the last rejection reason, by peer name
 	closed  bool
 }
 
-// seen is the newest that was ever heard of a name.
+// seen holds the highest boot epoch and generations seen for a peer name.
 type seen struct {
 	epoch uint64
 	gens  [raft.Lanes]uint64
 }
 
-// refusedNames bounds the names whose refusals are remembered, to log each
-// sentence once.
+// refusedNames limits the peers whose last rejection is remembered in order to log each reason
+// once.
 const refusedNames = 64
 
 var _ raft.Wire = (*Network)(nil)
@@ -96,11 +96,11 @@ func Start(system *runtime.System, opts Options) (*Network, error) {
 // Credits returns the credits that bound what is being received of all peers.
 func (n *Network) Credits() *runtime.Credits { return n.credits }
 
-// now returns the time by which silence is judged. Nobody can set that clock.
+// now returns the monotonic time used for timeouts.
 func (n *Network) now() time.Duration { return n.system.Elapsed() }
 
-// peer returns the link's shared part. A link is made if the name has an
-// address; nil if not, if it is this node, or after Close.
+// peer returns the shared state of a link, which it creates if the name resolves. It returns nil
+// for an unknown name, for this node, and after Close.
 func (n *Network) peer(name string) *peer {
 	if p := (*n.state.peers.Load())[name]; p != nil {
 		return p
@@ -130,7 +130,7 @@ func (n *Network) peer(name string) *peer {
 	return p
 }
 
-// forget takes a link out that is about to stop.
+// forget unregisters a link that is about to stop.
 func (n *Network) forget(p *peer) {
 	n.state.mu.Lock()
 	defer n.state.mu.Unlock()
@@ -148,8 +148,8 @@ func (n *Network) sortedPeers() []*peer {
 	return out
 }
 
-// SetPeers names the peers to keep links to. It makes links that are missing;
-// those of others end once Resolve has not known their peer for a while.
+// SetPeers creates any missing links to the named peers. Links to other peers stop once Resolve has
+// not known them for GoneAfter.
 func (n *Network) SetPeers(names []string) {
 	for _, name := range names {
 		if p := n.peer(name); p != nil {
@@ -166,7 +166,7 @@ func (n *Network) greet(target string, lane raft.Lane) hello {
 	}
 }
 
-// judge decides about an answer to this node's hello.
+// judge validates the response to this node's hello.
 func (n *Network) judge(name string, a answer) error {
 	own := n.opts.Self.ClusterID()
 	switch {
@@ -201,8 +201,8 @@ func (n *Network) seen(name string) *seen {
 	return s
 }
 
-// admit decides about a peer's hello. misnamed is why the peer's certificate is not valid for
-// the name in it, or nil.
+// admit accepts or rejects a peer's hello. misnamed is the error from checking the peer's
+// certificate against the name in the hello, or nil.
 func (n *Network) admit(h hello, misnamed error) answer {
 	self := &n.opts.Self
 	a := answer{epoch: self.BootEpoch, name: self.Name, cluster: self.ClusterID()}
@@ -225,7 +225,7 @@ func (n *Network) admit(h hello, misnamed error) answer {
 	return a
 }
 
-// newest refuses what is older than what was seen of a peer.
+// newest returns a rejection reason if the hello is older than one already seen from the peer.
 func (n *Network) newest(h hello) string {
 	n.state.mu.Lock()
 	defer n.state.mu.Unlock()
@@ -242,7 +242,7 @@ func (n *Network) newest(h hello) string {
 	return ""
 }
 
-// refuse logs a refusal unless it is the same as the last one of that name.
+// refuse logs a rejection unless it repeats the previous one for that peer.
 func (n *Network) refuse(h hello, sentence string) {
 	n.metrics.refused.Inc()
 	n.state.mu.Lock()
@@ -257,9 +257,8 @@ func (n *Network) refuse(h hello, sentence string) {
 	}
 }
 
-// arrived takes in an accepted connection and ends the older ones of its lane.
-// It returns nil after Close, and if a newer one has come since the hello was
-// admitted.
+// arrived registers an accepted connection and closes the older ones of its lane. It returns nil
+// after Close, or if a newer connection has arrived since the hello was accepted.
 func (n *Network) arrived(h hello, a answer, c conn) *inbound {
 	b := newInbound(n, h, a, c)
 	n.state.mu.Lock()
@@ -294,7 +293,7 @@ func (n *Network) arrived(h hello, a answer, c conn) *inbound {
 	return b
 }
 
-// left takes an accepted connection out.
+// left unregisters an accepted connection.
 func (n *Network) left(b *inbound, err error) {
 	n.state.mu.Lock()
 	delete(n.state.inbound, b)
@@ -307,9 +306,8 @@ func (n *Network) left(b *inbound, err error) {
 	}
 }
 
-// Close ends all links. Calls end; frames that are queued are dropped. It
-// waits for everything it has started, at most until ctx ends, and may be
-// called once.
+// Close stops all links, fails pending calls and drops queued frames. It waits for its goroutines
+// until ctx is done. It may be called once.
 func (n *Network) Close(ctx context.Context) error {
 	n.state.mu.Lock()
 	if n.state.closed {

@@ -15,16 +15,16 @@ import (
 )
 
 var (
-	// ErrUnreachable ends a call that was certainly not carried out: there is
-	// no connection, no room, or the peer is too busy. Retry as you like.
+	// ErrUnreachable means that a call was not executed: there is no connection, the window is
+	// full, or the peer is too busy. It is safe to retry.
 	ErrUnreachable = errors.New("link: peer is unreachable")
-	// ErrUnknownOutcome ends a call that was sent and not answered.
+	// ErrUnknownOutcome means that a call was sent but no response arrived.
 	ErrUnknownOutcome = errors.New("link: call was sent, its outcome is unknown")
 	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("link: network is closed")
 )
 
-// RemoteError is what the peer's OnCall returned.
+// RemoteError is an error that the peer's OnCall returned.
 type RemoteError struct {
 	Peer, Method, Text string
 }
@@ -34,53 +34,52 @@ func (e *RemoteError) Error() string {
 	return fmt.Sprintf("%s at %s: %s", e.Method, e.Peer, e.Text)
 }
 
-// Identity is who this node is.
+// Identity identifies this node to its peers.
 type Identity struct {
 	// Name is the stable logical name, as in raft.Options.NodeName.
 	Name string
-	// ClusterID returns the cluster's id, "" as long as the node has none. It
-	// is asked often and must be quick; once given, an id does not change.
+	// ClusterID returns the cluster ID, or "" while the node has none. It is called often and must
+	// be fast. Once set, the ID does not change.
 	ClusterID func() string
-	// BootEpoch grows with each start of the node. A peer refuses an older
-	// one than it has seen.
+	// BootEpoch increases with each start of the node. A peer rejects an epoch below the highest
+	// that it has seen.
 	BootEpoch uint64
 }
 
-// Options configure a [Network]. Callbacks may be called from any goroutine
-// and several at once, except where said.
+// Options configure a [Network]. Unless noted otherwise, callbacks may be called concurrently from
+// any goroutine.
 type Options struct {
 	Self Identity
 	// Listener accepts the peers' connections; the network closes it.
 	Listener net.Listener
-	// TLS, if set, returns what new connections are encrypted with, in both
-	// directions. Peers need a certificate that is signed by a CA in RootCAs, is
-	// valid for clients and servers, and passes [CheckName].
+	// TLS, if set, returns the configuration for new connections in both directions. Peers need a
+	// certificate that is signed by a CA in RootCAs, is valid for clients and servers, and passes
+	// [CheckName].
 	TLS func() *tls.Config
-	// PlainToo lets peers that do not encrypt take part, while the nodes of a
-	// cluster get their certificates one after the other.
+	// PlainToo also allows plaintext peers, for a rolling switch to TLS.
 	PlainToo bool
-	// OnGuest returns the answer for who shows a ticket in place of a certificate, see
-	// [Visit]. nil: nobody may.
+	// OnGuest returns the response for a client that presents a ticket instead of a certificate,
+	// see [Visit]. nil rejects all tickets.
 	OnGuest func(from net.Addr, ticket Ticket) []byte
 	// Resolve returns where a peer listens now. It must not block.
 	Resolve func(peer string) (addr string, ok bool)
 	// OnFrame takes a Raft frame and owns it. It is called in order for each
 	// lane. An error closes the connection: the peer broke the protocol.
 	OnFrame func(peer string, frame []byte) error
-	// OnCall answers a call. It may block; ctx ends with the caller's deadline
-	// or connection. req belongs to it.
+	// OnCall handles a call and owns req. It may block; ctx is cancelled at the caller's deadline
+	// or when the connection closes.
 	OnCall func(ctx context.Context, peer, method string, req []byte) ([]byte, error)
-	// Unclustered tells which methods may be called while caller or callee
-	// belongs to no cluster. nil means none. Nothing else passes then.
+	// Unclustered reports whether a method may be called while the caller or callee belongs to no
+	// cluster; nil means none. All other traffic is rejected in that state.
 	Unclustered func(method string) bool
-	// Heartbeat returns what each heartbeat to a peer carries, at most
-	// HeartbeatBytesMax. It is asked on the link's turn and must not block.
+	// Heartbeat returns the payload of each heartbeat, at most HeartbeatBytesMax. It is called on
+	// the link's turn and must not block.
 	Heartbeat func() []byte
-	// OnHeartbeat takes what a peer's heartbeat carries and owns it.
+	// OnHeartbeat receives and owns the payload of a peer's heartbeat.
 	OnHeartbeat func(peer string, payload []byte)
-	// OnPeer is told on the link's turn when a peer becomes reachable and when
-	// it is lost; it must only hand the news over. A peer is lost at once when
-	// its connection is reset, and after SilenceMax without an answer.
+	// OnPeer is called on the link's turn when a peer becomes reachable or is lost. It must not
+	// block. A peer is lost immediately when its connection is reset, and after SilenceMax without
+	// a response.
 	OnPeer func(peer string, up bool)
 
 	Timing     Timing
@@ -93,30 +92,30 @@ type Options struct {
 	spawnForTesting func(func())
 }
 
-// Timing is how long things take. Zero values mean the defaults.
+// Timing holds the intervals and timeouts. Zero values mean the defaults.
 type Timing struct {
 	// Heartbeat is the time between two pings. Default 200 ms.
 	Heartbeat time.Duration
 	// SilenceMax is how long the urgent lane may go without an answer before
 	// the peer counts as lost. Default 1.5 s.
 	SilenceMax time.Duration
-	// BulkSilenceMax is the same for the other lanes, from when the question has
-	// left the queue; only that lane is dialed again. Default 15 s.
+	// BulkSilenceMax is the same for the other lanes, measured from when the ping leaves the queue;
+	// only that lane is redialed. Default 15 s.
 	BulkSilenceMax time.Duration
 	// Connect bounds dialing with all handshakes. Default 3 s.
 	Connect time.Duration
-	// Write is how long a write may go without taking any byte. Default 10 s.
+	// Write is how long a write may make no progress. Default 10 s.
 	Write time.Duration
 	// RetryMin and RetryMax bound the pause after a failed dial. Defaults
 	// 50 ms and 2 s.
 	RetryMin, RetryMax time.Duration
-	// RefusedMin and RefusedMax bound the pause after the peer has refused
-	// this node, which time alone rarely cures. Defaults 5 s and 1 min.
+	// RefusedMin and RefusedMax bound the backoff after the peer has rejected this node, which is
+	// rarely temporary. Defaults 5 s and 1 min.
 	RefusedMin, RefusedMax time.Duration
-	// GoneAfter is how long a link lives on after Resolve has forgotten its
-	// peer. Default 1 min.
+	// GoneAfter is how long a link is kept after Resolve stops returning an address for its peer.
+	// Default 1 min.
 	GoneAfter time.Duration
-	// Call is the time a call gets whose context has no deadline. Default 10 s.
+	// Call is the timeout of a call whose context has no deadline. Default 10 s.
 	Call time.Duration
 }
 
@@ -131,14 +130,13 @@ type Limits struct {
 	// that on the others. Larger ones are not sent, and close the connection
 	// when received. Defaults 4 and 64 MiB.
 	UrgentBytesMax, FrameBytesMax int64
-	// ReceiveBytes bounds the frames of all peers that are being received and
-	// handled, the urgent lanes left out. Default twice FrameBytesMax.
+	// ReceiveBytes bounds the frames of all peers that are being received and handled, excluding
+	// the urgent lanes. Default twice FrameBytesMax.
 	ReceiveBytes int64
-	// Calls is how many calls of one connection are worked on at a time;
-	// more are answered as unreachable. Default 64.
+	// Calls limits the concurrent calls per connection; further ones fail as unreachable. Default
+	// 64.
 	Calls int
-	// Handshakes bounds the connections that have not said who they are.
-	// Default 64.
+	// Handshakes limits the connections that have not completed the handshake. Default 64.
 	Handshakes int
 }
 

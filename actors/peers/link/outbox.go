@@ -131,7 +131,7 @@ func (o *outbox) close() int {
 	return n
 }
 
-// asking tells if a ping waits behind other frames.
+// asking reports whether a ping waits behind other frames.
 func (o *outbox) asking() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

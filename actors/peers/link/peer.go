@@ -88,7 +88,7 @@ func (p *peer) watch() (attempts uint64, changed <-chan struct{}, last error) {
 	return p.attempts, p.changed, p.last
 }
 
-// await returns a lane's connection, waiting for the dial under way if there
+// await returns a lane's connection, waiting for the dial in progress if there
 // is none.
 func (p *peer) await(ctx context.Context, lane raft.Lane) (*outgoing, error) {
 	first, changed, _ := p.watch()

@@ -13,71 +13,71 @@ import (
 )
 
 const (
-	// Tolerance is how far clocks may be apart and still tell the same time. A machine's
-	// clock that is set by less is followed at once.
+	// Tolerance is the largest difference at which two clocks count as agreeing. A smaller change
+	// of the system clock is followed immediately.
 	Tolerance = 10 * time.Second
-	// askInterval is the time between two questions to other nodes while they are needed.
+	// askInterval is the time between queries of other nodes' clocks, while those are needed.
 	askInterval = 5 * time.Second
-	// loneAfter is how long a node that has just started waits for what the others say
-	// before it believes its own clock: they may be gone, or of an older version.
+	// loneAfter is how long a starting node waits for other nodes before it trusts its own clock.
+	// They may be down or run an older version.
 	loneAfter = 5 * time.Minute
-	// bootFor is how long after its start a machine may take to set its clock. Many have
-	// none that runs on while they are off.
+	// bootFor is how long after boot a machine may take to set its clock. Many have no
+	// battery-backed clock.
 	bootFor = 10 * time.Minute
-	// saveAfter is how much the kept time may lag behind before it is written again.
+	// saveAfter is how far the saved state may drift before it is written again.
 	saveAfter = time.Second
 )
 
-// earliest is before any time at which this program can run: a clock that shows an earlier
-// one was never set.
+// earliest precedes every time at which this binary can run. A clock that shows an earlier time was
+// never set.
 var earliest = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // Options configure a [Clock].
 type Options struct {
-	// Machine is the machine's clock; nil is the real one. It may jump, and then it has to
-	// be a [runtime.Monotonic], too.
+	// Machine is the system clock; nil means the real one. A clock that can jump must also
+	// implement [runtime.Monotonic].
 	Machine runtime.Clock
-	// Boot returns which start of the machine this is, and how long ago that was, the
-	// time that the machine slept included. An empty name means that it is not known.
+	// Boot returns an ID of the current boot, empty if unknown, and the time since boot, including
+	// suspend.
 	Boot func() (name string, ago time.Duration)
-	// TrustAfter is how long a jump must stand if other nodes cannot tell; 0 means a day.
+	// TrustAfter is how long a jump must persist if no majority of nodes decides; 0 means a day.
 	TrustAfter time.Duration
-	// Others returns what the machines' clocks of other nodes show, as differences from
-	// the given time, and how many nodes the cluster has with this one. It may block.
+	// Others returns the offsets of other nodes' system clocks from now, and the cluster's size
+	// including this node. It may block.
 	Others func(ctx context.Context, now func() time.Time) (ahead []time.Duration, nodes int)
-	// Saved is what Save was given last, nil if there is nothing.
+	// Saved is the last state passed to Save, or nil.
 	Saved *State
-	// Save writes down what the next start has to know. It may block.
+	// Save persists the state for the next start. It may block.
 	Save func(State) error
 	// Go runs a job that may block; nil means a new goroutine.
 	Go     func(job func())
 	Logger zerolog.Logger
 }
 
-// State is what outlasts a process. Times are in ms since 1970.
+// State is persisted across restarts. Times are Unix milliseconds.
 type State struct {
-	Boot    string `json:"boot,omitempty"` // the machine's start
-	BootMs  int64  `json:"boot_ms"`        // when that was
+	Boot    string `json:"boot,omitempty"` // the boot ID
+	BootMs  int64  `json:"boot_ms"`        // the time of that boot
 	SavedMs int64  `json:"saved_ms"`
-	// A jump of the machine's clock that does not count yet, and since when it stands.
+	// A jump of the system clock that is not accepted yet, and when it was first seen.
 	AheadMs int64 `json:"ahead_ms,omitempty"`
 	SinceMs int64 `json:"since_ms,omitempty"`
 }
 
-// Jump is by how much the machine's clock is ahead of the time of day.
+// Jump is the offset of the system clock from the wall clock, positive if it is ahead.
 type Jump struct {
 	By    time.Duration
 	Since time.Time
 }
 
-// Clock tells the time of day. It implements [runtime.Clock] and [runtime.Monotonic]. All
+// Clock is the node's wall clock. It implements [runtime.Clock] and [runtime.Monotonic]. All
 // methods are goroutine-safe.
 type Clock struct {
 	opts Options
 	base time.Time    // with the reading of the monotonic clock
-	zero atomic.Int64 // the time of day at base, in ns since 1970
-	// woken tells that the machine was started since the last process ran, and nothing was
-	// wrong with its clock before.
+	zero atomic.Int64 // the wall clock at base, in Unix nanoseconds
+	// woken is set if the machine has rebooted since the last process ran and its clock was correct
+	// before.
 	woken   bool
 	saidMs  int64 // the time that was saved last before the start
 	settled atomic.Bool
@@ -91,7 +91,7 @@ type Clock struct {
 	saved  State
 }
 
-// New returns a clock that goes on from what was saved.
+// New returns a clock that continues from the saved state.
 func New(opts Options) *Clock {
 	if opts.Machine == nil {
 		opts.Machine = runtime.RealClock()
@@ -112,7 +112,7 @@ func New(opts Options) *Clock {
 			c.jump.Store(&Jump{By: by, Since: now})
 			switch {
 			case s.AheadMs == 0 || !same(by, time.Duration(s.AheadMs)*time.Millisecond):
-			case c.woken: // while the machine was off nobody could put it right
+			case c.woken: // the same jump was already pending before the reboot
 				c.woken = false
 			default:
 				c.jump.Store(&Jump{By: by, Since: time.UnixMilli(s.SinceMs)})
@@ -122,11 +122,11 @@ func New(opts Options) *Clock {
 	return c
 }
 
-// begin returns the time of day at a start. If the machine still runs that was up when the
-// last process did, it knows how much time has passed. Otherwise only its clock does: the
-// node may have been off for years. A jump ahead that did not count goes on not to count. One back
-// is not made up for: if somebody has put the clock right meanwhile, the time would be ahead by
-// as much. And time never goes back behind what was written.
+// begin returns the wall clock at startup. Without a reboot since the last process, the time since
+// boot gives the elapsed time. After a reboot only the system clock does, because the node may have
+// been off for years. An unaccepted forward jump stays unaccepted. A backward jump is not
+// compensated: if the clock was corrected in the meantime, the result would be ahead by that much.
+// The result is never before the saved time.
 func begin(s *State, wall time.Time, boot string, ago time.Duration) time.Time {
 	if s == nil {
 		return wall
@@ -157,7 +157,7 @@ func (c *Clock) read() (wall time.Time, elapsed time.Duration) {
 	return wall, wall.Sub(c.base)
 }
 
-// Now returns the time of day.
+// Now returns the wall clock time.
 func (c *Clock) Now() time.Time {
 	wall, elapsed := c.read()
 	now := c.zero.Load() + int64(elapsed)
@@ -167,8 +167,8 @@ func (c *Clock) Now() time.Time {
 	return time.Unix(0, now)
 }
 
-// Latest returns the time of day, or what the machine's clock shows if that is later. It is
-// for what is written down: if one of them is behind, nothing goes too early for it.
+// Latest returns the later of the wall clock and the system clock. Use it for stored timestamps: if
+// one clock is behind, nothing expires early.
 func (c *Clock) Latest() time.Time {
 	wall, now := c.opts.Machine.Now(), c.Now()
 	if wall.After(now) {
@@ -188,16 +188,16 @@ func (c *Clock) AfterFunc(d time.Duration, f func()) runtime.ClockTimer {
 	return c.opts.Machine.AfterFunc(d, f)
 }
 
-// Settled tells if the time of day is known well enough to delete something for it. It is not
-// for a moment after a start, until other nodes have told what their clocks show. A node that
-// is alone waits until its machine must have set its clock.
+// Settled reports whether the wall clock is reliable enough to expire data. It is false after a
+// start until other nodes have reported their clocks. A single node waits until its machine has had
+// time to set its clock.
 func (c *Clock) Settled() bool { return c.settled.Load() }
 
-// Doubtful tells if the machine was started since the last process ran, and may still have to
-// set its clock. What would count for ever better bears no time then.
+// Doubtful reports whether the machine has rebooted since the last process ran and may still have
+// to set its clock. Permanent records should carry no timestamp then.
 func (c *Clock) Doubtful() bool { return c.woken && !c.settled.Load() }
 
-// Jump returns by how much the machine's clock is wrong, nil if it is right.
+// Jump returns the unaccepted offset of the system clock, or nil if there is none.
 func (c *Clock) Jump() *Jump { return c.jump.Load() }
 
 // Check compares the clocks. It has to be called every second or so, and does not block.
@@ -207,7 +207,7 @@ func (c *Clock) Check(ctx context.Context, nodes int) {
 	wall, elapsed := c.read()
 	_, ago := c.opts.Boot()
 	if ago-elapsed > c.slept+time.Second {
-		c.zero.Add(int64(ago - elapsed - c.slept)) // the machine has slept
+		c.zero.Add(int64(ago - elapsed - c.slept)) // the machine was suspended
 		c.slept = ago - elapsed
 	}
 	now := c.timeAt(elapsed)
@@ -241,7 +241,7 @@ func (c *Clock) timeAt(elapsed time.Duration) time.Time {
 	return time.Unix(0, c.zero.Load()+int64(elapsed))
 }
 
-// follow takes over what a clock shows. The caller holds mu.
+// follow shifts the wall clock by an offset. The caller holds mu.
 func (c *Clock) follow(by time.Duration, why string) {
 	if by.Abs() > Tolerance {
 		c.opts.Logger.Warn().Stringer("by", by.Round(time.Millisecond)).Str("why", why).Msg("wall clock jumped")
@@ -250,7 +250,7 @@ func (c *Clock) follow(by time.Duration, why string) {
 	c.jump.Store(nil)
 }
 
-// ask has the other nodes tell what their clocks show.
+// ask queries the clocks of the other nodes.
 func (c *Clock) ask(ctx context.Context) {
 	at := c.zero.Load()
 	ahead, nodes := c.opts.Others(ctx, func() time.Time { return time.Unix(0, at+int64(c.Elapsed())) })
@@ -264,7 +264,8 @@ func (c *Clock) ask(ctx context.Context) {
 	c.decide(ahead, nodes)
 }
 
-// decide follows the clocks of most nodes. If there is no such time, a jump has to stand.
+// decide follows the clocks of a majority of nodes. Without a majority, a jump must persist for
+// TrustAfter.
 func (c *Clock) decide(others []time.Duration, nodes int) {
 	wall, elapsed := c.read()
 	now := c.timeAt(elapsed)
@@ -288,7 +289,7 @@ func (c *Clock) decide(others []time.Duration, nodes int) {
 	}
 }
 
-// majority returns what more than half of the nodes' clocks show, the first of them.
+// majority returns the first offset on which more than half of the nodes agree.
 func majority(clocks []time.Duration, nodes int) (time.Duration, bool) {
 	for _, a := range clocks {
 		n := 0
@@ -304,7 +305,7 @@ func majority(clocks []time.Duration, nodes int) (time.Duration, bool) {
 	return 0, false
 }
 
-// save writes down what has changed. If that fails, a later check tries again.
+// save persists the state if it has changed. After a failure, a later Check retries.
 func (c *Clock) save(elapsed time.Duration) {
 	boot, ago := c.opts.Boot()
 	now := c.timeAt(elapsed)

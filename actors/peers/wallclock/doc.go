@@ -1,8 +1,8 @@
-// Package wallclock keeps a node's time of day, by which records, offsets and producers
-// expire and by which all that is written down is stamped.
+// Package wallclock provides a node's wall clock, which timestamps stored data and drives the
+// expiry of records, offsets and producers.
 //
-// Somebody may set a machine's clock, or it is wrong from the start. What was deleted for
-// that does not come back. So the time of day runs on evenly, by the time that has really
-// passed, and follows the machine's clock only in small steps. A jump counts when the clocks
-// of most nodes show the same, or, if they cannot tell, when it has stood for a day.
+// The system clock can be changed, or be wrong from the start, and data deleted because of it
+// cannot be recovered. The wall clock therefore advances with elapsed time and follows the system
+// clock only in small steps. It accepts a jump when the clocks of a majority of nodes agree or, if
+// there is no such majority, when the jump has persisted for a day.
 package wallclock

@@ -6,7 +6,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"chronik/actors/control/controller"
+	"chronik/actors/coordinators"
 	"chronik/actors/coordinators/groups"
+	"chronik/actors/coordinators/transactions"
 	"chronik/actors/health/doctor"
 	"chronik/actors/node"
 	"chronik/actors/node/core"
@@ -76,9 +78,11 @@ func (b *Broker) actorOptions() core.Options {
 		Mover:        mover.Options{BytesPerSecond: cfg.MoveBytesPerSecond},
 		Retention:    retention.Options{Interval: cfg.RetentionInterval, ProducerExpiration: cfg.ProducerExpiration, ProducerInterval: cfg.ProducerExpiryInterval},
 		Cleaner:      retention.CleanerOptions{Interval: cfg.CleanerInterval, Pace: (&pacer{bytesPerSecond: cleanRate}).wait},
-		Groups:       groups.Options{Groups: groupConfig(cfg), Memory: memory},
+		Coordinators: coordinators.Options{
+			Groups:       groups.Options{TopicPartitions: cfg.OffsetsPartitions, Groups: groupConfig(cfg), Memory: memory},
+			Transactions: transactions.Options{TopicPartitions: handlers.TransactionsPartitions},
+		},
 
-		OffsetsPartitions: cfg.OffsetsPartitions, TransactionsPartitions: handlers.TransactionsPartitions,
 		ProducerBytes: cfg.MemoryBytes / producersShare, TrustClockAfter: cfg.TrustClockAfter, Data: b.dataOptions,
 	}
 }

@@ -91,8 +91,8 @@ func (b *Broker) serveKafka() {
 		Metadata: metadataPort{b.node.Node}, Partitions: &b.node.Table, Leaders: &b.node.Leaders, Shards: shardsPort{b.node.Node}, Controller: b.node.ControllerID,
 		Settling:     b.node.Settling,
 		DiskUsage:    b.diskUsage,
-		Coordinators: &b.node.Groups, Transactions: &b.node.Txns,
-		Authorizer: b.authorizer, ProducerIDs: &b.node.Txns.IDs, Now: b.node.Clock.Latest, Audit: b.audit, Logger: b.log, Registerer: b.registry,
+		Coordinators: b.node.Coordinators.Groups, Transactions: b.node.Coordinators.Txns,
+		Authorizer: b.authorizer, ProducerIDs: &b.node.Coordinators.Txns.IDs, Now: b.node.Clock.Latest, Audit: b.audit, Logger: b.log, Registerer: b.registry,
 	})
 	b.servers.handler = h
 	metrics := conn.NewMetrics(b.registry)

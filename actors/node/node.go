@@ -53,20 +53,20 @@ func New(ports core.Ports, s Settings) *Node {
 	}, s.Lifecycle)
 	n.Integrity = integrity.New(integrity.Deps{
 		Identity: &n.Identity, Scheduler: &n.Scheduler, RunState: &n.RunState, Network: &n.Network, MetaClient: &n.MetaClient,
-		Actors: &n.Actors, Shards: &n.Shards, Leaders: &n.Leaders, Divided: &n.Divided, Metrics: n.Metrics, Restored: n.Restored,
+		Actors: &n.Actors, Shards: &n.Shards, Leaders: &n.Leaders, Divided: &n.Divided, Metrics: n.Metrics, Restored: n.Coordinators.Restored,
 	}, s.Integrity)
 	n.Monitor = status.New(status.Deps{
 		Identity: &n.Identity, Scheduler: &n.Scheduler, RunState: &n.RunState, Network: &n.Network, Store: &n.Store, MetaClient: &n.MetaClient,
 		Actors: &n.Actors, Replication: n.Node, Shards: &n.Shards, Leaders: &n.Leaders, Table: &n.Table, Stalls: &n.Stalls,
-		Groups: &n.Groups, Metrics: n.Metrics, Predecessor: n.Lifecycle.Predecessor,
+		Groups: n.Coordinators.Groups, Metrics: n.Metrics, Predecessor: n.Lifecycle.Predecessor,
 	}, s.Facts)
 	o.Hooks = core.Hooks{
 		MayBegin: n.Lifecycle.MayBegin, EndsFor: n.Lifecycle.RejoinsFor, Remove: n.Lifecycle.Remove,
 		OnDamage: n.Integrity.Damaged, OnImage: n.Lifecycle.ImageChanged, OnRole: n.Lifecycle.Poke,
 	}
 	o.Metadata.Leaderless, o.Membership.Parting = n.Lifecycle.CheckRemoval, n.Lifecycle.IsParting
-	o.Groups.OnStandings = n.Monitor.SetStandings
-	o.Transactions.OnEnd, o.Transactions.OnStanding = n.Monitor.TxnEnded, n.Monitor.SetTxnStanding
+	o.Coordinators.Groups.OnStandings = n.Monitor.SetStandings
+	o.Coordinators.Transactions.OnEnd, o.Coordinators.Transactions.OnStanding = n.Monitor.TxnEnded, n.Monitor.SetTxnStanding
 	return n
 }
 

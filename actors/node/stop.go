@@ -38,10 +38,14 @@ func (n *Node) Stop(ctx context.Context, own Steps) error {
 	defer cancel()
 	n.Cease()
 	n.Peers.SetHealth(gossip.HealthStopping)
+	var coordinators []Step
+	for _, set := range n.Coordinators.Host {
+		coordinators = append(coordinators, Step{set.Kind.Class, set.Stop})
+	}
 	var errs []error
 	for _, s := range slices.Concat(
 		[]Step{{"leaders", n.Lifecycle.TransferLeaders}}, own.Clients,
-		[]Step{{"coordinators", n.Groups.Stop}, {"transactions", n.Txns.Stop}}, own.Requests,
+		coordinators, own.Requests,
 		[]Step{{"votes", n.Lifecycle.ReleaseVotes}}, own.Leave,
 		[]Step{{"actors", n.System.Shutdown}, {"checkpoint", n.lastCheckpoint}}, own.Last,
 	) {

@@ -48,7 +48,7 @@ func (k *committer) send(body kmsg.Request, done func(kmsg.Response, bool)) {
 			return
 		}
 		life := n.life
-		n.Groups.Handle(body, handlers.Client{ID: k.name}, func(r kmsg.Response) {
+		n.Coordinators.Groups.Handle(body, handlers.Client{ID: k.name}, func(r kmsg.Response) {
 			if life == n.life {
 				reply(r)
 			}

@@ -135,7 +135,7 @@ func (k *copier) position() int64 {
 		t.Topic, t.Partitions = topicInput, []int32{k.of.index}
 		req.Topics = append(req.Topics, t)
 		resp, ok := k.askGroup(func(n *node, reply func(kmsg.Response)) {
-			n.Groups.Handle(req, handlers.Client{ID: k.name}, reply)
+			n.Coordinators.Groups.Handle(req, handlers.Client{ID: k.name}, reply)
 		}).(*kmsg.OffsetFetchResponse)
 		if ok && resp.ErrorCode == 0 && resp.Topics[0].Partitions[0].ErrorCode == 0 {
 			return max(resp.Topics[0].Partitions[0].Offset, 0)
@@ -169,7 +169,7 @@ func (k *copier) commitOffset(offset int64) bool {
 					reply(groupfsm.ErrorResponse(req, e.Code))
 					return
 				}
-				n.Groups.Handle(req, handlers.Client{ID: k.name, Guard: guard}, reply)
+				n.Coordinators.Groups.Handle(req, handlers.Client{ID: k.name, Guard: guard}, reply)
 			})
 		}).(*kmsg.TxnOffsetCommitResponse)
 		if ok {

@@ -7,6 +7,9 @@ import (
 
 	"chronik/actors/control/controller"
 	"chronik/actors/control/membership"
+	"chronik/actors/coordinators"
+	"chronik/actors/coordinators/groups"
+	"chronik/actors/coordinators/transactions"
 	"chronik/actors/health/doctor"
 	whole "chronik/actors/node"
 	"chronik/actors/node/core"
@@ -54,9 +57,12 @@ func (n *node) settings() whole.Settings {
 			Retention:    retention.Options{Interval: 300 * time.Millisecond, ForgetAborted: 1},
 			Cleaner:      retention.CleanerOptions{Interval: 300 * time.Millisecond},
 			Queue:        commit.Options{EntryBytes: 600, WindowBytes: 3000, WindowEntries: 5, Eager: 2},
+			Coordinators: coordinators.Options{
+				Groups: groups.Options{TopicPartitions: offsetsPartitions}, Transactions: transactions.Options{TopicPartitions: txnPartitions},
+			},
 
-			OffsetsPartitions: offsetsPartitions, TransactionsPartitions: txnPartitions, ProducerBytes: 1 << 20,
-			Meta: replica.MetaOptions{CheckpointEntries: 20},
+			ProducerBytes: 1 << 20,
+			Meta:          replica.MetaOptions{CheckpointEntries: 20},
 			Data: func(shard, id uint64) replica.DataOptions {
 				o := replica.DataOptions{CheckpointBytes: 8 << 10, Partlog: partlog.Options{
 					Budget: n.tails, Files: n.files, SegmentBytes: segments, SpillBytes: 256, SyncBytes: 4 << 10, ChunkBytes: 4 << 10,

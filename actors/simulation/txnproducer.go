@@ -52,7 +52,7 @@ func (x *txnProducer) coordinate(req kmsg.Request) kmsg.Response {
 			return
 		}
 		life := n.life
-		n.Txns.Handle(req, func(r kmsg.Response) {
+		n.Coordinators.Txns.Handle(req, func(r kmsg.Response) {
 			if life == n.life {
 				reply(r)
 			}

@@ -34,7 +34,7 @@ func (n *node) joins(id string, p txnfsm.Producer, add bool, tp txnfsm.TopicPart
 	req.Version, req.Transactions = 5, append(req.Transactions, txn)
 	ctx, cancel := n.Work.Within(context.Background(), callMost)
 	defer cancel()
-	answer, err := n.Txns.Ask(ctx, id, req)
+	answer, err := n.Coordinators.Txns.Ask(ctx, id, req)
 	resp, ok := answer.(*kmsg.AddPartitionsToTxnResponse)
 	switch {
 	case err != nil || !ok:
@@ -59,7 +59,7 @@ func (n *node) verify(id string, p txnfsm.Producer, add bool, tp txnfsm.TopicPar
 	if e != nil {
 		return 0, e
 	}
-	known, ok := n.Txns.Producer(h, p.ID)
+	known, ok := n.Coordinators.Txns.Producer(h, p.ID)
 	switch {
 	case !ok:
 		return 0, kerr.NotEnoughReplicas

@@ -87,17 +87,17 @@ var actorBugs = []bug{
 		test: "TestDeadlineOfWhatIsProposed",
 	},
 	{
-		name: "a coordinator takes one request too many", file: "actors/coordinators/groups/decide.go",
-		right: "c.lead.held() >= c.opts.MaxWaiting", wrong: "c.lead.held() > c.opts.MaxWaiting",
-		test: "TestTooManyWaitingRequestsAreRefused",
+		name: "a coordinator takes one request too many", file: "actors/coordinators/host/queue.go",
+		right: "c.lead.held() >= c.opts.maxWaiting()", wrong: "c.lead.held() > c.opts.maxWaiting()",
+		in: "actors/coordinators/groups", test: "TestTooManyWaitingRequestsAreRefused",
 	},
 	{
-		name: "groups of a partition that has moved get an unknown error", file: "actors/coordinators/grouplog/append.go",
+		name: "groups of a partition that has moved get an unknown error", file: "actors/coordinators/statelog/append.go",
 		right: "shardfsm.CodeImporting, shardfsm.CodeClosed:", wrong: "shardfsm.CodeImporting:",
 		test: "TestCodes",
 	},
 	{
-		name: "a log that ends in what was compacted is read again and again", file: "actors/coordinators/grouplog/log.go",
+		name: "a log that ends in what was compacted is read again and again", file: "actors/coordinators/statelog/log.go",
 		right: "more := l.read.Next <", wrong: "more := f.next <",
 		test: "TestLogMayEndInWhatWasCompacted",
 	},

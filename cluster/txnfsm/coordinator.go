@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/cluster/groupfsm"
 )
 
 // Topics is the cluster's topics as the coordinator needs to see them. Implementations
@@ -23,12 +25,7 @@ type Call struct {
 }
 
 // Reply answers one request. Each token is answered exactly once.
-type Reply struct {
-	// Token is the request's.
-	Token uint64
-	// Response has the request's version.
-	Response kmsg.Response
-}
+type Reply = groupfsm.Reply
 
 // Markers ends a transaction in some of its partitions.
 type Markers struct {

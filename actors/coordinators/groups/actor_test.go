@@ -9,20 +9,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/coordinators/host"
+	"chronik/actors/coordinators/statelog"
 	"chronik/actors/runtime"
 	"chronik/cluster/groupfsm"
 	"chronik/protocol/batch"
 )
 
+const (
+	codeCoordinatorLoading int16 = 14
+	codeNotCoordinator     int16 = 16
+)
+
 // stubLog keeps what the actor asks for; the test answers.
 type stubLog struct {
 	attached int
-	appends  []Append
+	appends  []statelog.Append
 	confirms []uint64
 }
 
-func (l *stubLog) Attach(*runtime.Ref, int32)      { l.attached++ }
-func (l *stubLog) Append(_ *runtime.Ref, a Append) { l.appends = append(l.appends, a) }
+func (l *stubLog) Attach(*runtime.Ref, int32)               { l.attached++ }
+func (l *stubLog) Append(_ *runtime.Ref, a statelog.Append) { l.appends = append(l.appends, a) }
 
 func (l *stubLog) Confirm(_ *runtime.Ref, _, _ int32, token uint64) {
 	l.confirms = append(l.confirms, token)
@@ -41,10 +48,10 @@ type bench struct {
 func newBench(t *testing.T, opts Options) *bench {
 	b := &bench{t: t, log: &stubLog{}, reg: prometheus.NewRegistry()}
 	b.sim = runtime.NewSim(1, runtime.SimOptions{Policy: runtime.FIFO, TimerRace: -1})
-	if opts.Partitions == 0 {
-		opts.Partitions = 1
+	if opts.Host.Partitions == 0 {
+		opts.Host.Partitions = 1
 	}
-	opts.Log, opts.Metrics = b.log, NewMetrics(b.reg)
+	opts.Host.Log, opts.Metrics = b.log, NewMetrics(b.reg)
 	if opts.Topics == nil {
 		opts.Topics = simTopics{}
 	}
@@ -81,8 +88,8 @@ func (b *bench) metric(name string) float64 {
 
 // lead restores an empty log and elects the actor.
 func (b *bench) lead(epoch int32) {
-	b.send(&Restart{})
-	b.send(&BecomeLeader{Epoch: epoch, Start: b.end})
+	b.send(&statelog.Restart{})
+	b.send(&statelog.BecomeLeader{Epoch: epoch, Start: b.end})
 }
 
 // answer is where a test finds what came back.
@@ -93,9 +100,11 @@ type answer struct {
 
 func (a *answer) Reply(resp kmsg.Response) { a.resp, a.count = resp, a.count+1 }
 
+var testClient = host.Client{ID: "client", Host: "host"}
+
 func (b *bench) ask(req kmsg.Request) *answer {
 	a := &answer{}
-	b.send(NewRequest(req, "client", "host", a))
+	b.send(requests.NewRequest(req, testClient, a.Reply))
 	return a
 }
 
@@ -105,8 +114,8 @@ func (b *bench) apply() {
 	b.log.appends = b.log.appends[1:]
 	base := b.end
 	b.end += int64(a.Batch.NumRecords())
-	b.send(&Applied{BaseOffset: base, Batch: a.Batch})
-	b.send(&Appended{Token: a.Token, NextOffset: b.end})
+	b.send(&statelog.Applied{BaseOffset: base, Batch: a.Batch})
+	b.send(&statelog.Appended{Token: a.Token, NextOffset: b.end})
 }
 
 func commitRequest(group string, offset int64) *kmsg.OffsetCommitRequest {
@@ -158,9 +167,9 @@ func TestR7ReadinessAndRole(t *testing.T) {
 	list := b.ask(listRequest())
 	require.Equal(t, int16(0), list.resp.(*kmsg.ListGroupsResponse).ErrorCode, "a follower lists no groups")
 
-	b.send(&BecomeLeader{Epoch: 3, Start: 2})
+	b.send(&statelog.BecomeLeader{Epoch: 3, Start: 2})
 	require.Equal(t, codeCoordinatorLoading, commitCode(t, b.ask(commitRequest("g", 1))))
-	b.send(&Restart{})
+	b.send(&statelog.Restart{})
 	require.Equal(t, codeCoordinatorLoading, commitCode(t, b.ask(commitRequest("g", 1))))
 	require.Equal(t, codeCoordinatorLoading, b.ask(listRequest()).resp.(*kmsg.ListGroupsResponse).ErrorCode)
 
@@ -170,7 +179,7 @@ func TestR7ReadinessAndRole(t *testing.T) {
 	}
 	newer, err := bb.AppendTo(nil)
 	require.NoError(t, err)
-	b.send(&Applied{Batch: newer})
+	b.send(&statelog.Applied{Batch: newer})
 	b.end = 2
 	require.Equal(t, 2.0, b.metric("records_skipped_total"))
 	a := b.ask(commitRequest("g", 1))
@@ -193,8 +202,8 @@ func TestListsOutlastALeadership(t *testing.T) {
 		require.Equal(t, 1, a.count)
 		require.Zero(t, a.resp.(*kmsg.ListGroupsResponse).ErrorCode)
 	}
-	list(&Confirmed{Token: 1, Code: codeNotCoordinator})
-	list(&Resign{Epoch: 1})
+	list(&statelog.Confirmed{Token: 1, Code: codeNotCoordinator})
+	list(&statelog.Resign{Epoch: 1})
 }
 
 // TestR21OneAppendInFlightPerGroup: requests of a group wait in order, other
@@ -206,26 +215,26 @@ func TestR21OneAppendInFlightPerGroup(t *testing.T) {
 	first, second, other := b.ask(commitRequest("g", 1)), b.ask(commitRequest("g", 2)), b.ask(commitRequest("h", 3))
 	require.Len(t, b.log.appends, 2)
 	a := b.log.appends[0]
-	b.send(&Appended{Token: a.Token, NextOffset: 1})
+	b.send(&statelog.Appended{Token: a.Token, NextOffset: 1})
 	require.Zero(t, first.count, "answered before the record applied")
-	b.send(&Applied{BaseOffset: 0, Batch: a.Batch})
+	b.send(&statelog.Applied{BaseOffset: 0, Batch: a.Batch})
 	require.Equal(t, codeNone, commitCode(t, first))
 	require.Len(t, b.log.appends, 3, "the next of the group has its turn")
 
 	b.end, b.log.appends = 1, b.log.appends[1:]
-	b.send(&Appended{Token: b.log.appends[1].Token, Code: 19})
+	b.send(&statelog.Appended{Token: b.log.appends[1].Token, Code: 19})
 	require.Equal(t, codeCoordinatorNotAvailable, commitCode(t, second))
 	require.Equal(t, 1.0, b.metric("appends_refused_total"))
 	b.apply()
 	require.Equal(t, codeNone, commitCode(t, other))
-	b.send(&Appended{Token: a.Token, Code: 19}) // a repeated outcome changes nothing
+	b.send(&statelog.Appended{Token: a.Token, Code: 19}) // a repeated outcome changes nothing
 	require.Equal(t, 1, first.count)
 }
 
 // TestR21NewEpochDropsPending: everything that waits is told, late outcomes of
 // the old epoch are ignored, old roles as well.
 func TestR21NewEpochDropsPending(t *testing.T) {
-	for _, end := range []any{&Resign{Epoch: 5}, &BecomeLeader{Epoch: 6}} {
+	for _, end := range []any{&statelog.Resign{Epoch: 5}, &statelog.BecomeLeader{Epoch: 6}} {
 		b := newBench(t, Options{})
 		b.lead(5)
 		inFlight, queued := b.ask(commitRequest("g", 1)), b.ask(commitRequest("g", 2))
@@ -234,16 +243,16 @@ func TestR21NewEpochDropsPending(t *testing.T) {
 		join.Version, join.Group, join.SessionTimeoutMillis, join.ProtocolType = 3, "h", 10000, "consumer"
 		join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
 		parked := b.ask(join)
-		b.send(&Resign{Epoch: 4})
-		b.send(&BecomeLeader{Epoch: 5})
+		b.send(&statelog.Resign{Epoch: 4})
+		b.send(&statelog.BecomeLeader{Epoch: 5})
 		require.Zero(t, inFlight.count+queued.count+read.count+parked.count, "old news ended the leadership")
 		b.send(end)
 		require.Equal(t, codeNotCoordinator, commitCode(t, inFlight))
 		require.Equal(t, codeNotCoordinator, commitCode(t, queued))
 		require.Equal(t, codeNotCoordinator, read.resp.(*kmsg.OffsetFetchResponse).Groups[0].ErrorCode)
 		require.Equal(t, codeNotCoordinator, parked.resp.(*kmsg.JoinGroupResponse).ErrorCode)
-		b.send(&Appended{Token: b.log.appends[0].Token, NextOffset: 1})
-		b.send(&Confirmed{Token: b.log.confirms[0]})
+		b.send(&statelog.Appended{Token: b.log.appends[0].Token, NextOffset: 1})
+		b.send(&statelog.Confirmed{Token: b.log.confirms[0]})
 		require.Equal(t, 1, inFlight.count+0)
 		require.Equal(t, 1, read.count)
 	}
@@ -258,20 +267,20 @@ func TestR7ReadsShareOneConfirmation(t *testing.T) {
 	one := b.ask(fetchRequest("g", "h"))
 	two, three := b.ask(fetchRequest("g")), b.ask(listRequest())
 	require.Len(t, b.log.confirms, 1)
-	b.send(&Confirmed{Token: b.log.confirms[0], NextOffset: 1})
+	b.send(&statelog.Confirmed{Token: b.log.confirms[0], NextOffset: 1})
 	require.Zero(t, one.count, "the log is ahead of the state")
 	b.apply()
 	require.Equal(t, codeNone, commitCode(t, a))
 	require.Zero(t, one.count, "the second group of the request was asked for later")
 	require.Len(t, b.log.confirms, 2)
-	b.send(&Confirmed{Token: b.log.confirms[1], NextOffset: 1})
+	b.send(&statelog.Confirmed{Token: b.log.confirms[1], NextOffset: 1})
 	require.Equal(t, int64(7), fetchedOffset(one, 0))
 	require.Equal(t, int64(-1), fetchedOffset(one, 1))
 	require.Equal(t, int64(7), fetchedOffset(two, 0))
 	require.Len(t, three.resp.(*kmsg.ListGroupsResponse).Groups, 1)
 
 	four := b.ask(fetchRequest("g"))
-	b.send(&Confirmed{Token: b.log.confirms[2], Code: codeNotCoordinator})
+	b.send(&statelog.Confirmed{Token: b.log.confirms[2], Code: codeNotCoordinator})
 	require.Equal(t, codeNotCoordinator, four.resp.(*kmsg.OffsetFetchResponse).Groups[0].ErrorCode)
 }
 
@@ -286,7 +295,7 @@ func TestReadsOfOffsetsAreRepeated(t *testing.T) {
 		return a.resp.(*kmsg.OffsetFetchResponse).Groups[0].ErrorCode
 	}
 	a := b.ask(fetchRequest("g"))
-	b.send(&Confirmed{Token: b.log.confirms[0], Code: codeCoordinatorNotAvailable})
+	b.send(&statelog.Confirmed{Token: b.log.confirms[0], Code: codeCoordinatorNotAvailable})
 	require.Equal(t, codeNotCoordinator, code(a))
 	b.ref.Stop()
 	b.sim.RunUntil(1000, func() bool { return b.ref.Err() != nil })
@@ -298,14 +307,14 @@ func TestReadsOfOffsetsAreRepeated(t *testing.T) {
 // COORDINATOR_LOAD_IN_PROGRESS when they wait for their assignment.
 func TestMembersWaitForALoadingCoordinator(t *testing.T) {
 	b := newBench(t, Options{})
-	b.send(&BecomeLeader{Epoch: 1, Start: 1})
+	b.send(&statelog.BecomeLeader{Epoch: 1, Start: 1})
 	sync := b.ask(kmsg.NewPtrSyncGroupRequest()).resp.(*kmsg.SyncGroupResponse)
 	require.Equal(t, kerr.RebalanceInProgress.Code, sync.ErrorCode)
 	require.Zero(t, b.ask(kmsg.NewPtrHeartbeatRequest()).resp.(*kmsg.HeartbeatResponse).ErrorCode)
 }
 
 func TestRequestsOfOtherPartitionsAreRefused(t *testing.T) {
-	b := newBench(t, Options{Partitions: 50, Partition: groupfsm.PartitionFor("g", 50)})
+	b := newBench(t, Options{Host: host.Options{Partitions: 50, Partition: groupfsm.PartitionFor("g", 50)}})
 	b.lead(1)
 	require.NotEqual(t, groupfsm.PartitionFor("g", 50), groupfsm.PartitionFor("other", 50))
 	require.Equal(t, codeNotCoordinator, commitCode(t, b.ask(commitRequest("other", 1))))
@@ -313,7 +322,7 @@ func TestRequestsOfOtherPartitionsAreRefused(t *testing.T) {
 }
 
 func TestTooManyWaitingRequestsAreRefused(t *testing.T) {
-	b := newBench(t, Options{MaxWaiting: 2})
+	b := newBench(t, Options{Host: host.Options{MaxWaiting: 2}})
 	b.lead(1)
 	one, two := b.ask(commitRequest("g", 1)), b.ask(commitRequest("g", 2))
 	require.Equal(t, codeCoordinatorNotAvailable, commitCode(t, b.ask(commitRequest("g", 3))))
@@ -341,17 +350,17 @@ func TestLeadershipBeginsAgainInItsEpoch(t *testing.T) {
 	b := newBench(t, Options{})
 	b.lead(3)
 	pending := b.ask(commitRequest("g", 1))
-	b.send(&BecomeLeader{Epoch: 3})
+	b.send(&statelog.BecomeLeader{Epoch: 3})
 	require.Zero(t, pending.count, "a repetition")
-	b.send(&Resign{Epoch: 3})
+	b.send(&statelog.Resign{Epoch: 3})
 	require.Equal(t, codeNotCoordinator, commitCode(t, pending))
-	b.send(&BecomeLeader{Epoch: 3, Start: b.end, Leadership: 1})
+	b.send(&statelog.BecomeLeader{Epoch: 3, Start: b.end, Leadership: 1})
 	pending = b.ask(commitRequest("g", 2))
 	require.Zero(t, pending.count, "it leads again")
 	require.EqualValues(t, 1, b.log.appends[len(b.log.appends)-1].Leadership)
-	b.send(&BecomeLeader{Epoch: 3, Start: b.end, Leadership: 2})
+	b.send(&statelog.BecomeLeader{Epoch: 3, Start: b.end, Leadership: 2})
 	require.Equal(t, codeNotCoordinator, commitCode(t, pending))
-	b.send(&BecomeLeader{Epoch: 2, Leadership: 3})
+	b.send(&statelog.BecomeLeader{Epoch: 2, Leadership: 3})
 	require.Zero(t, b.ask(commitRequest("g", 3)).count, "an older epoch changes nothing")
 }
 
@@ -365,27 +374,27 @@ func TestGapsInTheLog(t *testing.T) {
 	b.apply()
 
 	o := newBench(t, Options{})
-	o.send(&Restart{Start: 2})
-	o.send(&Applied{BaseOffset: 2, Batch: batch0})
-	o.send(&Applied{BaseOffset: 2, Batch: batch0}) // a repetition is ignored
-	o.send(&BecomeLeader{Epoch: 2, Start: 3})
+	o.send(&statelog.Restart{Start: 2})
+	o.send(&statelog.Applied{BaseOffset: 2, Batch: batch0})
+	o.send(&statelog.Applied{BaseOffset: 2, Batch: batch0}) // a repetition is ignored
+	o.send(&statelog.BecomeLeader{Epoch: 2, Start: 3})
 	a := o.ask(fetchRequest("g"))
-	o.send(&Confirmed{Token: o.log.confirms[0], NextOffset: 3})
+	o.send(&statelog.Confirmed{Token: o.log.confirms[0], NextOffset: 3})
 	require.Equal(t, int64(9), fetchedOffset(a, 0))
 
-	o.send(&Applied{BaseOffset: 6, Removed: 3, Batch: batch0})
-	o.send(&BecomeLeader{Epoch: 3, Start: 7})
+	o.send(&statelog.Applied{BaseOffset: 6, Removed: 3, Batch: batch0})
+	o.send(&statelog.BecomeLeader{Epoch: 3, Start: 7})
 	o.ask(commitRequest("g", 10))
 	require.Len(t, o.log.appends, 1)
 
-	o.send(&Applied{BaseOffset: 8, Batch: batch0})
+	o.send(&statelog.Applied{BaseOffset: 8, Batch: batch0})
 	require.Equal(t, codeNotCoordinator, commitCode(t, o.ask(commitRequest("g", 10))))
-	o.send(&Restart{})
-	o.send(&BecomeLeader{Epoch: 4, Start: 1})
+	o.send(&statelog.Restart{})
+	o.send(&statelog.BecomeLeader{Epoch: 4, Start: 1})
 	require.Equal(t, codeCoordinatorLoading, commitCode(t, o.ask(commitRequest("g", 10))))
-	o.send(&Applied{BaseOffset: 0, Batch: batch0})
+	o.send(&statelog.Applied{BaseOffset: 0, Batch: batch0})
 	a = o.ask(fetchRequest("g"))
-	o.send(&Confirmed{Token: o.log.confirms[1], NextOffset: 1})
+	o.send(&statelog.Confirmed{Token: o.log.confirms[1], NextOffset: 1})
 	require.Equal(t, int64(9), fetchedOffset(a, 0))
 }
 
@@ -421,7 +430,7 @@ func TestSweepExpiresAndTopicsVanish(t *testing.T) {
 	require.Len(t, b.log.appends, 1)
 	b.apply()
 	a := b.ask(listRequest())
-	b.send(&Confirmed{Token: b.log.confirms[0], NextOffset: b.end})
+	b.send(&statelog.Confirmed{Token: b.log.confirms[0], NextOffset: b.end})
 	require.Empty(t, a.resp.(*kmsg.ListGroupsResponse).Groups)
 }
 
@@ -433,10 +442,10 @@ func TestTopicsThatWentWithoutALeader(t *testing.T) {
 	b.lead(1)
 	b.ask(commitRequest("g", 1))
 	b.apply()
-	b.send(&Resign{Epoch: 1})
+	b.send(&statelog.Resign{Epoch: 1})
 	topics.gone = true
 	b.send(&TopicsDeleted{Names: []string{"orders"}})
-	b.send(&BecomeLeader{Epoch: 2, Start: b.end, Leadership: 1})
+	b.send(&statelog.BecomeLeader{Epoch: 2, Start: b.end, Leadership: 1})
 	require.Len(t, confirm, 2)
 	confirm[0]() // of the leadership before
 	b.run()
@@ -446,7 +455,7 @@ func TestTopicsThatWentWithoutALeader(t *testing.T) {
 	require.Len(t, b.log.appends, 1)
 	b.apply()
 	a := b.ask(listRequest())
-	b.send(&Confirmed{Token: b.log.confirms[0], NextOffset: b.end})
+	b.send(&statelog.Confirmed{Token: b.log.confirms[0], NextOffset: b.end})
 	require.Empty(t, a.resp.(*kmsg.ListGroupsResponse).Groups)
 }
 
@@ -472,13 +481,13 @@ func TestTransactionalBatches(t *testing.T) {
 	require.Equal(t, 1, a.count)
 	fetch := fetchRequest("g")
 	pending := b.ask(fetch)
-	b.send(&Confirmed{Token: b.log.confirms[0], NextOffset: b.end})
+	b.send(&statelog.Confirmed{Token: b.log.confirms[0], NextOffset: b.end})
 	require.Equal(t, int64(-1), fetchedOffset(pending, 0))
 	marker := batch.AppendMarker(nil, batch.Marker{ProducerID: 77, ProducerEpoch: 2, Commit: true, TimestampMs: 1})
-	b.send(&Applied{BaseOffset: b.end, Batch: marker})
+	b.send(&statelog.Applied{BaseOffset: b.end, Batch: marker})
 	b.end++
 	committed := b.ask(fetch)
-	b.send(&Confirmed{Token: b.log.confirms[1], NextOffset: b.end})
+	b.send(&statelog.Confirmed{Token: b.log.confirms[1], NextOffset: b.end})
 	require.Equal(t, int64(5), fetchedOffset(committed, 0))
 }
 
@@ -495,7 +504,7 @@ func TestMetricsCountGroupsByState(t *testing.T) {
 	gauge := func() float64 { return b.metric("groups") }
 	require.True(t, b.sim.RunUntil(1000, func() bool { return gauge() == 1 }))
 	require.Equal(t, []int{0, 0}, told, "it has no members")
-	b.send(&Resign{Epoch: 1})
+	b.send(&statelog.Resign{Epoch: 1})
 	require.Zero(t, gauge())
 	require.Len(t, told, 3)
 }
@@ -503,9 +512,9 @@ func TestMetricsCountGroupsByState(t *testing.T) {
 // TestRouterSplitsAndMerges: each group goes to its own partition, the answers
 // come back as one, and groups of other nodes are refused.
 func TestRouterSplitsAndMerges(t *testing.T) {
-	b := newBench(t, Options{Partitions: 50, Partition: groupfsm.PartitionFor("g", 50)})
+	b := newBench(t, Options{Host: host.Options{Partitions: 50, Partition: groupfsm.PartitionFor("g", 50)}})
 	b.lead(1)
-	router := &Router{Partitions: func() int32 { return 50 }, Lookup: func(p int32) *runtime.Ref {
+	router := &host.Router{Protocol: requests, Partitions: func() int32 { return 50 }, Lookup: func(p int32) *runtime.Ref {
 		if p == groupfsm.PartitionFor("g", 50) {
 			return b.ref
 		}
@@ -513,7 +522,7 @@ func TestRouterSplitsAndMerges(t *testing.T) {
 	}}
 	send := func(req kmsg.Request) *answer {
 		a := &answer{}
-		router.Send(req, "client", "host", a)
+		router.Send(req, testClient, a.Reply)
 		b.run()
 		return a
 	}
@@ -523,27 +532,27 @@ func TestRouterSplitsAndMerges(t *testing.T) {
 	require.Equal(t, codeNotCoordinator, commitCode(t, send(commitRequest("other", 4))))
 
 	a = send(fetchRequest("other", "g"))
-	b.send(&Confirmed{Token: b.log.confirms[0], NextOffset: b.end})
+	b.send(&statelog.Confirmed{Token: b.log.confirms[0], NextOffset: b.end})
 	require.Equal(t, 1, a.count)
 	require.Equal(t, codeNotCoordinator, a.resp.(*kmsg.OffsetFetchResponse).Groups[0].ErrorCode)
 	require.Equal(t, int64(4), fetchedOffset(a, 1))
 
 	a = send(listRequest())
-	b.send(&Confirmed{Token: b.log.confirms[1], NextOffset: b.end})
+	b.send(&statelog.Confirmed{Token: b.log.confirms[1], NextOffset: b.end})
 	require.Len(t, a.resp.(*kmsg.ListGroupsResponse).Groups, 1)
 	require.Equal(t, 1, send(kmsg.NewPtrDescribeGroupsRequest()).count, "no groups: an empty answer")
-	nobody := &Router{Partitions: func() int32 { return 50 }, Lookup: func(int32) *runtime.Ref { return nil }}
+	nobody := &host.Router{Protocol: requests, Partitions: func() int32 { return 50 }, Lookup: func(int32) *runtime.Ref { return nil }}
 	empty := &answer{}
-	nobody.Send(listRequest(), "client", "host", empty)
+	nobody.Send(listRequest(), testClient, empty.Reply)
 	require.Equal(t, 1, empty.count)
 }
 
 func TestOptionsAreChecked(t *testing.T) {
 	for _, bad := range []Options{
-		{Partition: 1, Partitions: 1, Log: &stubLog{}, Topics: simTopics{}},
-		{Partitions: 1, Topics: simTopics{}},
-		{Partitions: 1, Log: &stubLog{}},
-		{Partitions: 1, Log: &stubLog{}, Topics: simTopics{}, Groups: groupfsm.Config{MaxGroupSize: -1}},
+		{Host: host.Options{Partition: 1, Partitions: 1, Log: &stubLog{}}, Topics: simTopics{}},
+		{Host: host.Options{Partitions: 1}, Topics: simTopics{}},
+		{Host: host.Options{Partitions: 1, Log: &stubLog{}}},
+		{Host: host.Options{Partitions: 1, Log: &stubLog{}}, Topics: simTopics{}, Groups: groupfsm.Config{MaxGroupSize: -1}},
 	} {
 		_, err := Props(bad)
 		require.Error(t, err)
@@ -613,7 +622,7 @@ func TestOffsetsOutliveAClockThatIsSet(t *testing.T) {
 	set(0)
 	b.ask(commitRequest("g", 1))
 	b.apply()
-	b.send(&BecomeLeader{Epoch: 2, Start: b.end})
+	b.send(&statelog.BecomeLeader{Epoch: 2, Start: b.end})
 	for _, off := range []time.Duration{0, month, -month} {
 		set(off)
 		b.sim.RunFor(5*time.Minute, 100_000)
@@ -632,14 +641,14 @@ func TestOffsetsOutliveAClockThatStaysWrong(t *testing.T) {
 	wrong, settled := time.Duration(0), true
 	b = newBench(t, Options{
 		SweepInterval: time.Minute, Groups: groupfsm.Config{OffsetsRetention: time.Hour},
-		Latest: func() time.Time { return b.sim.Now().Add(wrong) }, Settled: func() bool { return settled },
+		Host: host.Options{Latest: func() time.Time { return b.sim.Now().Add(wrong) }, Settled: func() bool { return settled }},
 	})
 	b.lead(1)
 	b.ask(commitRequest("g", 1))
 	b.apply()
 	wrong, settled = month, false
 	b.sim.SetClock(b.sim.System(), month)
-	b.send(&BecomeLeader{Epoch: 2, Start: b.end})
+	b.send(&statelog.BecomeLeader{Epoch: 2, Start: b.end})
 	b.sim.SetClock(b.sim.System(), 0)
 	settled = true
 	b.sim.RunFor(5*time.Minute, 100_000)

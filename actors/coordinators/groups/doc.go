@@ -1,30 +1,9 @@
-// Package groups runs consumer groups: one actor per partition of
-// __consumer_offsets, on every replica of it.
+// Package groups is the coordinator kind for consumer groups. Its state is in __consumer_offsets.
 //
-// The actor owns the partition's groupfsm state. On a follower it only
-// replays what the log applies, so that the state is always warm. On the
-// leader it also answers requests:
+// Package groupfsm makes the decisions, and package host provides replay, leadership, appends and
+// timers. This package connects the two. It also expires offsets, removes the offsets of deleted
+// topics, limits the memory of members and exports the group metrics.
 //
-//	Request -> turn of its group -> groupfsm decides -> Log.Append
-//	        <- Applied (replayed) and Appended (outcome) <- answer
-//
-// Rules it keeps:
-//
-//   - R21: per group at most one state-changing append is in flight; other
-//     requests of the group wait in the order they came. Heartbeats need no
-//     turn.
-//   - A change of epoch answers everything that waits with NOT_COORDINATOR;
-//     late outcomes of an older epoch are ignored by their token.
-//   - R7: a leader serves only when it has replayed the log up to where its
-//     leadership starts (until then COORDINATOR_LOAD_IN_PROGRESS), and reads
-//     are answered after the log has confirmed the leadership, many at once.
-//   - Every Request is answered exactly once: by Reply, or by Fail if the
-//     runtime gives the message up.
-//
-// The actor holds all deadlines of its groups in one heap behind one timer.
-// Time, randomness and the log are ports, so the package runs in a
-// simulation; see the tests.
-//
-// A [Router] finds the partition of a group, splits requests that name
-// several groups, and joins the answers. It is what request handlers use.
+// A request that changes a group waits in that group's queue (R21). Heartbeats are decided
+// immediately. Reads wait until the leadership is confirmed (R7).
 package groups

@@ -1,61 +1,51 @@
 package groups
 
-import (
-	"sync/atomic"
+import "sync/atomic"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+// Kafka error codes.
+const (
+	codeNone                    int16 = 0
+	codeCoordinatorNotAvailable int16 = 15
+	codeGroupMaxSizeReached     int16 = 81
 )
 
-// smallMember is the most that a member may bring along and still get into a group when
-// larger ones find no room any more.
+// smallMember is the most metadata, in bytes, with which a member can still join when the budget
+// for larger members is used up.
 const smallMember = 16 << 10
 
-// Memory bounds what the members of all groups bring along that a node coordinates: it is
-// kept until their sessions end, which may be long after they have gone. All methods are
+// Memory limits the member metadata of all groups that a node coordinates. That metadata is kept
+// until the session expires, which may be long after the client has disconnected. All methods are
 // goroutine-safe.
 type Memory struct {
 	limit int64
 	used  atomic.Int64
 }
 
-// NewMemory returns room for so many bytes.
+// NewMemory returns a budget of limit bytes.
 func NewMemory(limit int64) *Memory { return &Memory{limit: limit} }
 
-// Used returns how many bytes members have brought.
+// Used returns the bytes that members hold.
 func (m *Memory) Used() int64 { return m.used.Load() }
 
-// refuses returns the error for a member that brings more bytes than there is room for, 0 if
-// it may join. Half of the room is for small members alone.
+// refuses returns the error code for a join that would exceed the budget, or 0. Half of the budget
+// is reserved for small members.
 func (m *Memory) refuses(bytes int64) int16 {
 	switch {
 	case m == nil || bytes <= 0:
 		return codeNone
 	case bytes > m.limit/2:
-		return codeGroupMaxSizeReached // there will never be room
+		return codeGroupMaxSizeReached // it can never fit
 	case bytes > smallMember && m.used.Load()+bytes > m.limit/2, m.used.Load()+bytes > m.limit:
-		return codeCoordinatorNotAvailable // it tries again
+		return codeCoordinatorNotAvailable // the client retries
 	}
 	return codeNone
 }
 
-// refuse answers a request to join for which there is no memory.
-func (c *coordinator) refuse(r *Request) bool {
-	j, ok := r.Body.(*kmsg.JoinGroupRequest)
-	if !ok {
-		return false
-	}
-	code := c.opts.Memory.refuses(c.lead.groups.Growth(j))
-	if code != codeNone {
-		r.fail(code)
-	}
-	return code != codeNone
-}
-
-// account tells how much the members of this partition's groups hold.
+// account updates this partition's share of the budget.
 func (c *coordinator) account() {
 	now := int64(0)
-	if c.lead != nil && c.lead.groups != nil {
-		now = c.lead.groups.Size()
+	if c.groups != nil {
+		now = c.groups.Size()
 	}
 	if c.opts.Memory != nil && now != c.held {
 		c.opts.Memory.used.Add(now - c.held)

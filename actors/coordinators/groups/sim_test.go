@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/coordinators/host"
+	"chronik/actors/coordinators/statelog"
 	"chronik/actors/runtime"
 	"chronik/actors/runtime/simtest"
 	"chronik/cluster/groupfsm"
@@ -43,7 +45,7 @@ type simLog struct {
 	t        *testing.T
 	sim      *runtime.Sim
 	rng      *rand.Rand
-	entries  []*Applied
+	entries  []*statelog.Applied
 	end      int64
 	epoch    int32
 	leader   int
@@ -111,10 +113,10 @@ func (l *simLog) oracle() *groupfsm.State {
 func (l *simLog) Attach(to *runtime.Ref, _ int32) {
 	l.sim.Go("log", func() {
 		r := l.replica(to)
-		l.send(r, &Restart{})
+		l.send(r, &statelog.Restart{})
 		for i := range l.entries {
 			for _, a := range l.entries[max(0, i-l.rng.IntN(3)) : i+1] { // some twice
-				l.send(r, &Applied{BaseOffset: a.BaseOffset, Batch: a.Batch})
+				l.send(r, &statelog.Applied{BaseOffset: a.BaseOffset, Batch: a.Batch})
 			}
 		}
 		if l.leader != r.id {
@@ -123,12 +125,12 @@ func (l *simLog) Attach(to *runtime.Ref, _ int32) {
 		if r.pending > 0 {
 			l.epoch++
 		}
-		l.send(r, &BecomeLeader{Epoch: l.epoch, Start: l.end})
+		l.send(r, &statelog.BecomeLeader{Epoch: l.epoch, Start: l.end})
 	})
 }
 
 // Append implements Log.
-func (l *simLog) Append(to *runtime.Ref, a Append) {
+func (l *simLog) Append(to *runtime.Ref, a statelog.Append) {
 	r := l.replica(to)
 	r.pending++
 	b, err := batch.Validate(a.Batch, batch.Limits{})
@@ -142,29 +144,29 @@ func (l *simLog) Append(to *runtime.Ref, a Append) {
 		switch {
 		case a.Epoch != l.epoch || l.leader != r.id:
 			if dice < 50 {
-				l.send(r, &Appended{Token: a.Token, Code: 6})
+				l.send(r, &statelog.Appended{Token: a.Token, Code: 6})
 			}
 		case dice < 6: // not enough replicas, never applies
-			l.send(r, &Appended{Token: a.Token, Code: 19})
+			l.send(r, &statelog.Appended{Token: a.Token, Code: 19})
 		case dice < 9: // outcome unknown, and it applied
 			l.apply(b)
-			l.send(r, &Appended{Token: a.Token, Code: 7})
+			l.send(r, &statelog.Appended{Token: a.Token, Code: 7})
 		case dice < 50: // the outcome overtakes the records
-			l.send(r, &Appended{Token: a.Token, NextOffset: l.end + int64(b.NumRecords())})
+			l.send(r, &statelog.Appended{Token: a.Token, NextOffset: l.end + int64(b.NumRecords())})
 			l.apply(b)
 		default:
 			l.apply(b)
-			l.send(r, &Appended{Token: a.Token, NextOffset: l.end})
+			l.send(r, &statelog.Appended{Token: a.Token, NextOffset: l.end})
 		}
 	})
 }
 
 func (l *simLog) apply(b batch.Batch) {
-	a := &Applied{BaseOffset: l.end, Batch: b}
+	a := &statelog.Applied{BaseOffset: l.end, Batch: b}
 	l.end += int64(b.NumRecords())
 	l.entries = append(l.entries, a)
 	for _, r := range l.replicas {
-		l.send(r, &Applied{BaseOffset: a.BaseOffset, Batch: b})
+		l.send(r, &statelog.Applied{BaseOffset: a.BaseOffset, Batch: b})
 	}
 }
 
@@ -173,10 +175,10 @@ func (l *simLog) Confirm(to *runtime.Ref, _, epoch int32, token uint64) {
 	r := l.replica(to)
 	l.sim.After(l.delay(10*time.Millisecond), "log", func() {
 		if epoch == l.epoch && l.leader == r.id {
-			l.send(r, &Confirmed{Token: token, NextOffset: l.end})
+			l.send(r, &statelog.Confirmed{Token: token, NextOffset: l.end})
 			return
 		}
-		l.send(r, &Confirmed{Token: token, Code: codeNotCoordinator})
+		l.send(r, &statelog.Confirmed{Token: token, Code: codeNotCoordinator})
 	})
 }
 
@@ -196,11 +198,11 @@ func (l *simLog) elect() {
 	l.epoch++
 	l.leader = l.rng.IntN(len(l.replicas))
 	l.reconnect(l.replicas[l.leader])
-	l.send(l.replicas[l.leader], &BecomeLeader{Epoch: l.epoch, Start: l.end})
+	l.send(l.replicas[l.leader], &statelog.BecomeLeader{Epoch: l.epoch, Start: l.end})
 	if old.id != l.leader {
 		old.cut = true
 		l.sim.After(l.delay(400*time.Millisecond), "log", func() {
-			l.send(old, &Resign{Epoch: epoch})
+			l.send(old, &statelog.Resign{Epoch: epoch})
 			l.reconnect(old)
 		})
 	}
@@ -210,14 +212,14 @@ func (l *simLog) elect() {
 type world struct {
 	*simLog
 	seed     uint64
-	open     int               // requests without an answer
-	tags     map[string]string // group and generation -> the one assignment
-	sent     map[string]int64  // per committer: highest offset sent
-	acked    map[string]int64  // per committer: highest offset acknowledged
-	fetched  map[string]int64  // per committer: highest offset fetched
-	stopped  bool              // clients send nothing new
-	counts   map[string]int    // what happened, to see that something did
-	requests map[*Request]int  // times answered
+	open     int                   // requests without an answer
+	tags     map[string]string     // group and generation -> the one assignment
+	sent     map[string]int64      // per committer: highest offset sent
+	acked    map[string]int64      // per committer: highest offset acknowledged
+	fetched  map[string]int64      // per committer: highest offset fetched
+	stopped  bool                  // clients send nothing new
+	counts   map[string]int        // what happened, to see that something did
+	requests map[*host.Request]int // times answered
 	clients  []*simClient
 }
 
@@ -245,13 +247,13 @@ func newSimWorld(t *testing.T, seed uint64) *world {
 		simLog: &simLog{t: t, sim: sim, rng: sim.Rand()}, seed: seed,
 		tags: map[string]string{}, sent: map[string]int64{},
 		acked: map[string]int64{}, fetched: map[string]int64{}, counts: map[string]int{},
-		requests: map[*Request]int{},
+		requests: map[*host.Request]int{},
 	}
 	for id := range 3 {
 		r := &simReplica{id: id, system: sim.NewSystem(fmt.Sprintf("node%d", id))}
 		w.replicas = append(w.replicas, r)
 		props, err := Props(Options{
-			Partition: 0, Partitions: 1, Log: w.simLog, Topics: simTopics{},
+			Host: host.Options{Partitions: 1, Log: w.simLog}, Topics: simTopics{},
 			Groups: groupfsm.Config{InitialRebalanceDelay: 300 * time.Millisecond},
 		})
 		require.NoError(t, err)
@@ -290,8 +292,8 @@ func (w *world) ask(c *simClient, body kmsg.Request, then func(kmsg.Response)) {
 		to = w.rng.IntN(len(w.replicas))
 	}
 	w.open++
-	var req *Request
-	req = NewRequest(body, c.name, "host", ReplyFunc(func(resp kmsg.Response) {
+	var req *host.Request
+	req = requests.NewRequest(body, host.Client{ID: c.name, Host: "host"}, func(resp kmsg.Response) {
 		w.open--
 		if w.requests[req]++; w.requests[req] > 1 {
 			w.fatalf("%T answered twice", body)
@@ -300,7 +302,7 @@ func (w *world) ask(c *simClient, body kmsg.Request, then func(kmsg.Response)) {
 			w.fatalf("%T answered with %T", body, resp)
 		}
 		w.sim.Go(c.name, func() { then(resp) })
-	}))
+	})
 	w.replicas[to].ref.Send(req)
 }
 
@@ -500,7 +502,7 @@ func runSim(t *testing.T, seed uint64) *world {
 	w.healed, w.stopped = true, true
 	w.sim.RunFor(20*time.Second, 200_000)
 	for _, r := range w.replicas {
-		w.send(r, &Resign{Epoch: w.epoch})
+		w.send(r, &statelog.Resign{Epoch: w.epoch})
 	}
 	// A condition, not a time: the simulation may fire a timer before its turn.
 	w.sim.RunUntil(100_000, func() bool { return w.open == 0 && w.told() })

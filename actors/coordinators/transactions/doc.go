@@ -1,8 +1,8 @@
-// Package transactions is the actor that coordinates transactions: one for each partition of
-// __transaction_state, on every replica of it.
+// Package transactions is the coordinator kind for transactions. Its state is in
+// __transaction_state.
 //
-// Like the coordinators of groups it follows its partition's log, so that a new leader loads
-// nothing, and decides on the leader: decide, append, apply, answer (rule R21). What it
-// decides is txnfsm's. It is given its log by grouplog, and hands over the markers that end
-// transactions to who writes them to the partitions.
+// Package txnfsm makes the decisions, and package host provides replay, leadership, appends and
+// timers: decide, append, apply, respond (R21). This package connects the two. It also writes the
+// markers that end a transaction in its partitions (R22), forwards requests from partition leaders
+// to the coordinator's node and allocates producer IDs.
 package transactions

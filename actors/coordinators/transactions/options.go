@@ -1,53 +1,45 @@
 package transactions
 
 import (
-	"fmt"
+	"strconv"
 	"time"
 
-	"chronik/actors/coordinators/groups"
+	"chronik/actors/coordinators/host"
 	"chronik/actors/runtime"
+	"chronik/cluster/metafsm"
+	"chronik/cluster/topicconfig"
 	"chronik/cluster/txnfsm"
 )
 
-// Options are what a coordinator is made of.
+// Options configure transaction coordinators. [Service] sets Host and the fields after it.
 type Options struct {
-	// Partition is the actor's partition of __transaction_state.
-	Partition int32
-	// Partitions is the topic's number of partitions, which never changes.
-	Partitions int32
-	// Instance tells actors of one partition apart that follow each other on a node.
-	Instance int
-	// Config returns the settings of transactions, which may change; zero fields get Kafka's
-	// defaults. nil: all of them.
-	Config func() txnfsm.Config
-	// Log is the partition. What it reports as refused must never apply.
-	Log groups.Log
-	// Topics is the cluster's topics; it must be goroutine-safe.
-	Topics txnfsm.Topics
-	// ProducerID returns an id that nobody has had, false if there is none at the moment. It
-	// must not block.
-	ProducerID func() (int64, bool)
-	// Mark has markers written and tells, from any goroutine and maybe in parts, which
-	// partitions have them or need none any more. It must not block.
-	Mark func(m txnfsm.Markers, marked func(partitions []txnfsm.TopicPartition))
-	// Latest is the time by which records are stamped, see coordinator.Options. nil: the time of day.
-	Latest func() time.Time
-	// Settled tells if the time of day is known well enough to delete for it; nil: always.
-	Settled func() bool
-	// OnEnd is told of each transaction that has ended, OnStanding every ten seconds how all of
-	// them get on, and that there are none when a leadership ends. nil tells nobody. Neither may
-	// block.
+	// TopicPartitions is the number of partitions that __transaction_state is created with.
+	TopicPartitions int32
+	// OnEnd is called for each transaction that has ended. OnStanding receives the status of a
+	// partition's transactions every 10 s, and the zero value when the leadership ends. Both are
+	// optional and must not block.
 	OnEnd      func(how txnfsm.End)
 	OnStanding func(partition int32, s txnfsm.Standing)
+
+	// Host identifies the partition and its log. An append that this log reports as failed must
+	// never apply.
+	Host host.Options
+	// Config returns the current settings, with defaults filled in. nil means Kafka's defaults.
+	Config func() txnfsm.Config
+	// Topics looks up the cluster's topics. It must be goroutine-safe.
+	Topics txnfsm.Topics
+	// ProducerID returns an unused producer ID, or false if none is available now. It must not
+	// block.
+	ProducerID func() (int64, bool)
+	// Mark starts writing markers and must not block. It calls marked, from any goroutine and
+	// possibly several times, with the partitions that have the marker or no longer need it.
+	Mark func(m txnfsm.Markers, marked func(partitions []txnfsm.TopicPartition))
 }
 
-// maxWaiting bounds the requests that an actor holds. Connections bound them long before.
-const maxWaiting = 100_000
-
-// Props returns what to spawn for a partition.
+// Props returns the actor of one partition.
 func Props(opts Options) (runtime.Props, error) {
 	if opts.Config == nil {
-		opts.Config = func() txnfsm.Config { return txnfsm.Config{} }
+		opts.Config = func() txnfsm.Config { return ConfigOf(nil) }
 	}
 	if opts.OnEnd == nil {
 		opts.OnEnd = func(txnfsm.End) {}
@@ -55,15 +47,26 @@ func Props(opts Options) (runtime.Props, error) {
 	if opts.OnStanding == nil {
 		opts.OnStanding = func(int32, txnfsm.Standing) {}
 	}
-	if opts.Settled == nil {
-		opts.Settled = func() bool { return true }
+	return opts.Host.Props(class, func() runtime.Actor {
+		c := &coordinator{opts: opts}
+		c.Coordinator = host.NewCoordinator(opts.Host, c)
+		return c
+	})
+}
+
+// ConfigOf returns the transaction settings of a node, or the defaults for nil.
+func ConfigOf(b *metafsm.Broker) (c txnfsm.Config) {
+	if b != nil {
+		for key, d := range map[string]*time.Duration{
+			topicconfig.TransactionMaxTimeout: &c.MaxTimeout, topicconfig.TransactionCleanup: &c.CleanupInterval,
+			topicconfig.TransactionalIDExpiration: &c.IDExpiration,
+		} {
+			if v, ok := b.Override(key); ok {
+				ms, _ := strconv.ParseInt(v, 10, 64) // an invalid value yields 0, which means the default
+				*d = time.Duration(ms) * time.Millisecond
+			}
+		}
 	}
-	if opts.Partition < 0 || opts.Partition >= opts.Partitions {
-		return runtime.Props{}, fmt.Errorf("transactions: partition %d of %d", opts.Partition, opts.Partitions)
-	}
-	name := fmt.Sprintf("transactions/%d", opts.Partition)
-	if opts.Instance > 0 {
-		name = fmt.Sprintf("%s.%d", name, opts.Instance)
-	}
-	return runtime.Props{Name: name, Class: "transactions", New: func() runtime.Actor { return newActor(opts) }}, nil
+	c.EnsureDefaults()
+	return c
 }

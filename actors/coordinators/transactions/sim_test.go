@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"chronik/actors/coordinators/groups"
+	"chronik/actors/coordinators/host"
+	"chronik/actors/coordinators/statelog"
 	"chronik/actors/runtime"
 	"chronik/actors/runtime/simtest"
 	"chronik/cluster/txnfsm"
@@ -48,7 +50,7 @@ type world struct {
 	sim      *runtime.Sim
 	rng      *rand.Rand
 	replicas []*simReplica
-	entries  []*groups.Applied
+	entries  []*statelog.Applied
 	end      int64
 	epoch    int32
 	leader   int
@@ -109,14 +111,14 @@ func (w *world) replica(ref *runtime.Ref) *simReplica {
 
 func (w *world) lead(r *simReplica) {
 	w.numbers++
-	w.send(r, &groups.BecomeLeader{Epoch: w.epoch, Start: w.end, Leadership: w.numbers})
+	w.send(r, &statelog.BecomeLeader{Epoch: w.epoch, Start: w.end, Leadership: w.numbers})
 }
 
-// Attach implements coordinator.Log.
+// Attach implements statelog.Port.
 func (w *world) Attach(to *runtime.Ref, _ int32) {
 	w.sim.Go("log", func() {
 		r := w.replica(to)
-		w.send(r, &groups.Restart{})
+		w.send(r, &statelog.Restart{})
 		for _, a := range w.entries {
 			w.send(r, a)
 		}
@@ -129,8 +131,8 @@ func (w *world) Attach(to *runtime.Ref, _ int32) {
 	})
 }
 
-// Append implements coordinator.Log. Where the outcome cannot be told the leadership ends.
-func (w *world) Append(to *runtime.Ref, a groups.Append) {
+// Append implements statelog.Port. Where the outcome cannot be told the leadership ends.
+func (w *world) Append(to *runtime.Ref, a statelog.Append) {
 	r := w.replica(to)
 	r.pending++
 	b, err := batch.Validate(a.Batch, batch.Limits{})
@@ -141,24 +143,24 @@ func (w *world) Append(to *runtime.Ref, a groups.Append) {
 		case a.Epoch != w.epoch || w.leader != r.id:
 		case w.chance(6):
 			w.counts["refused"]++
-			w.send(r, &groups.Appended{Token: a.Token, Code: 15})
+			w.send(r, &statelog.Appended{Token: a.Token, Code: 15})
 		case w.chance(5):
 			if w.counts["unknown"]++; w.rng.IntN(2) == 0 {
 				w.apply(b)
 			}
 			w.elect()
 		case w.rng.IntN(2) == 0: // the outcome overtakes the records
-			w.send(r, &groups.Appended{Token: a.Token, NextOffset: w.end + int64(b.NumRecords())})
+			w.send(r, &statelog.Appended{Token: a.Token, NextOffset: w.end + int64(b.NumRecords())})
 			w.apply(b)
 		default:
 			w.apply(b)
-			w.send(r, &groups.Appended{Token: a.Token, NextOffset: w.end})
+			w.send(r, &statelog.Appended{Token: a.Token, NextOffset: w.end})
 		}
 	})
 }
 
 func (w *world) apply(b batch.Batch) {
-	a := &groups.Applied{BaseOffset: w.end, Batch: b}
+	a := &statelog.Applied{BaseOffset: w.end, Batch: b}
 	w.end += int64(b.NumRecords())
 	w.entries = append(w.entries, a)
 	for _, r := range w.replicas {
@@ -166,13 +168,13 @@ func (w *world) apply(b batch.Batch) {
 	}
 }
 
-// Confirm implements coordinator.Log.
+// Confirm implements statelog.Port.
 func (w *world) Confirm(to *runtime.Ref, _, epoch int32, token uint64) {
 	r := w.replica(to)
 	w.sim.After(w.delay(10*time.Millisecond), "log", func() {
-		out := &groups.Confirmed{Token: token, NextOffset: w.end}
+		out := &statelog.Confirmed{Token: token, NextOffset: w.end}
 		if epoch != w.epoch || w.leader != r.id {
-			out.Code = codeNotCoordinator
+			out.Code = kerr.NotCoordinator.Code
 		}
 		w.send(r, out)
 	})
@@ -190,7 +192,7 @@ func (w *world) elect() {
 	if old != next {
 		old.cut = true
 		w.sim.After(w.delay(400*time.Millisecond), "log", func() {
-			w.send(old, &groups.Resign{Epoch: epoch})
+			w.send(old, &statelog.Resign{Epoch: epoch})
 			w.reconnect(old)
 		})
 	}
@@ -236,14 +238,14 @@ func (p *producer) ask(req kmsg.Request, then func(kmsg.Response)) {
 	}
 	w.open++
 	answered := false
-	w.replicas[to].ref.Send(&request{body: req, to: groups.ReplyFunc(func(resp kmsg.Response) {
+	w.replicas[to].ref.Send(requests.NewRequest(req, host.Client{}, func(resp kmsg.Response) {
 		if answered {
 			w.failf("%T is answered twice", req)
 		}
 		answered = true
 		w.open--
 		w.sim.Go(p.id, func() { then(resp) })
-	})})
+	}))
 }
 
 func (p *producer) later() { p.w.sim.After(p.w.delay(60*time.Millisecond), p.id, p.step) }
@@ -348,7 +350,7 @@ func runSim(t *testing.T, seed uint64) *world {
 		r := &simReplica{id: id}
 		w.replicas = append(w.replicas, r)
 		props, err := Props(Options{
-			Partitions: 1, Log: w, Topics: simTopics{}, Mark: w.mark,
+			Host: host.Options{Partitions: 1, Log: w}, Topics: simTopics{}, Mark: w.mark,
 			ProducerID: func() (int64, bool) {
 				w.ids++
 				return w.ids, !w.chance(20)

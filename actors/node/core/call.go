@@ -15,10 +15,6 @@ import (
 
 // Methods that a member of the cluster calls of another.
 const (
-	// methodCoordinate has the coordinator of a transactional id answer a Kafka request.
-	methodCoordinate = "transaction.coordinate"
-	// methodMark has markers written by the leader of a shard.
-	methodMark = "transaction.mark"
 	// methodPull asks a replica of a partition's old shard for records.
 	methodPull = "moves.pull"
 	// methodSeal asks the leader of the old shard to stop.

@@ -16,7 +16,7 @@ import (
 func TestStoppingNodesGetNoLeadership(t *testing.T) {
 	t.Parallel()
 	for health, rested := range map[gossip.Health]bool{gossip.HealthReady: true, gossip.HealthStopping: false} {
-		n := core.New(core.Ports{Work: runtime.Goroutines{}}, core.Self{}, nil)
+		n := core.New(core.Ports{Work: runtime.Goroutines{}}, core.Self{}, new(core.Options))
 		coretest.Second(t, n, gossip.Node{Name: "n1", Health: health})
 		n.Ready.Store(rested)
 		require.Equal(t, rested, core.Fitness(n).Recovered(1))

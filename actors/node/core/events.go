@@ -53,8 +53,7 @@ func (n *Node) roleChanged(shard uint64, role commit.Role) {
 	n.Shards.Set(shard, role.Ready || !role.Local && role.Leader != 0, n.System.Elapsed())
 	n.Leaders.SetOwn(shard, role.Term, role.Ready)
 	changed := events.RoleChanged{ShardID: shard, Leads: role.Local, Serves: role.Ready}
-	n.Groups.log.Send(changed)
-	n.Txns.log.Send(changed)
+	n.Coordinators.RoleChanged(changed)
 	n.Membership.Send(changed)
 	n.Mover.Send(changed)
 	n.Options.OnRole()
@@ -70,12 +69,6 @@ func (n *Node) shardChanged(shard uint64, gone bool) {
 	n.Shards.Remove(shard)
 	n.Leaders.SetOwn(shard, 0, false)
 	n.Membership.Send(events.RoleChanged{ShardID: shard})
-}
-
-// Restored tells the coordinators that the logs of partitions were taken from other replicas.
-func (n *Node) Restored(partitions []uint64) {
-	n.Groups.restored(partitions)
-	n.Txns.restored(partitions)
 }
 
 // briefController sends a controller what it must know. It takes for granted that it does not

@@ -6,45 +6,32 @@ import (
 	"fmt"
 
 	"chronik/actors/control/membership"
-	"chronik/actors/coordinators/groups"
+	"chronik/actors/coordinators/host"
 	"chronik/actors/events"
 	"chronik/actors/runtime"
 	"chronik/actors/shards/commit"
 	"chronik/actors/shards/mover"
-	"chronik/actors/shards/partition"
 	"chronik/actors/shards/replicas"
 	"chronik/actors/shards/retention"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/raft"
 	"chronik/cluster/replica"
-	"chronik/cluster/shardfsm"
 	"chronik/wal/partlog"
 )
 
 // Host begins to host what the metadata say that this node hosts.
 func (n *Node) Host() error {
 	opts := n.Options
-	groupOpts, txns, queue := opts.Groups, opts.Transactions, opts.Queue
-	groupOpts.Latest, groupOpts.Settled, groupOpts.Metrics = n.Clock.Latest, n.Clock.Settled, groups.NewMetrics(n.Metrics)
-	txns.Latest, txns.Settled = n.Clock.Latest, n.Clock.Settled
-	if txns.Config == nil {
-		txns.Config = n.txnConfig
-	}
+	queue := opts.Queue
 	queue.Doubtful, queue.Metrics = n.Clock.Doubtful, commit.NewMetrics(n.Metrics)
-	if err := n.Groups.start(n, groupOpts, opts.OffsetsPartitions); err != nil {
-		return err
-	}
-	if err := n.Txns.start(n, txns, opts.TransactionsPartitions); err != nil {
+	if err := n.startCoordinators(); err != nil {
 		return err
 	}
 	ref, err := n.System.Spawn(runtime.Props{Name: "replicas", New: replicas.Producer(replicas.Options{
 		NodeID: n.ID(), System: n.System, Table: &n.Table, Meta: n.Metadata.ref.Load(), Fatal: n.Fatal, Work: awaited{n.Work, n},
 		NewReplica: n.newReplica, Queue: queue, Full: n.lacksRoom,
-		OnPartition: func(t *metafsm.Topic, h *partition.Handle, gone bool) {
-			n.Groups.PartitionChanged(t, h, gone)
-			n.Txns.PartitionChanged(t, h, gone)
-		},
-		OnRole: n.roleChanged, OnQueue: n.Shards.SetQueue, OnShard: n.shardChanged, OnTopicsDeleted: n.Groups.TopicsDeleted,
+		OnPartition: n.Coordinators.PartitionChanged, OnTopicsDeleted: n.Coordinators.TopicsDeleted,
+		OnRole: n.roleChanged, OnQueue: n.Shards.SetQueue, OnShard: n.shardChanged,
 	})})
 	if err != nil {
 		return err
@@ -83,14 +70,19 @@ func (n *Node) Host() error {
 	return nil
 }
 
+func (n *Node) startCoordinators() error {
+	return n.Coordinators.Start(&host.Node{
+		ID: n.ID, BootEpoch: n.BootEpoch, System: n.System, Work: n.Work, Metrics: n.Metrics, Living: n.Living, Fatal: n.Fatal,
+		Latest: n.Clock.Latest, Settled: n.Clock.Settled, Pause: n.Pause, Each: n.Each,
+		Image: n.Image.Load, Confirm: n.Confirm, Propose: n.Propose,
+		Hosted: n.Shards.Hosted, ReadIndex: n.Raft.ReadIndex, LeaderOf: n.LeaderOf, Call: n.Call,
+	})
+}
+
 // newReplica builds the local replica of a data or coordination shard.
 func (n *Node) newReplica(s *metafsm.Shard, r metafsm.Replica, sink *replicas.Sink) replicas.Replica {
 	if s.Kind == metafsm.Coordination {
-		sink.Observe = func(_ uint64, res *shardfsm.Result) {
-			n.Groups.observe(res)
-			n.Txns.observe(res)
-		}
-		sink.ObserveRestored = n.Restored
+		sink.Observe, sink.ObserveRestored = n.Coordinators.Applied, n.Coordinators.Restored
 	}
 	opts := n.DataOptions(s.ID, r.ReplicaID, sink)
 	opts.Staged = n.Raft.Staged

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"chronik/actors/control/membership"
+	"chronik/actors/coordinators"
 	"chronik/actors/node/datadir"
 	"chronik/actors/shards/mover"
 	"chronik/actors/shards/partition"
@@ -32,11 +33,11 @@ type Node struct {
 	Replication
 	Actors
 
+	Coordinators coordinators.Services
+
 	Options *Options
 	Metrics prometheus.Registerer
-	Table   partition.Table // partitions hosted here
-	Groups  Groups
-	Txns    Transactions
+	Table   partition.Table  // partitions hosted here
 	Moving  *mover.Shards    // local sources and targets of partition moves
 	Stalls  retention.Stalls // partitions whose compaction is stuck
 
@@ -47,7 +48,7 @@ type Node struct {
 
 // New returns a node whose data directory is not open yet.
 func New(ports Ports, self Self, opts *Options) *Node {
-	n := &Node{Options: opts, Metrics: ports.Metrics, ports: ports}
+	n := &Node{Options: opts, Metrics: ports.Metrics, Coordinators: coordinators.New(&opts.Coordinators), ports: ports}
 	n.Self, n.Work, n.System = self, ports.Work, ports.System
 	n.Living, n.cancel = context.WithCancel(context.Background())
 	n.RunState = RunState{Logger: ports.Logger, Ended: ports.Ended, halted: make(chan struct{})}
@@ -89,8 +90,11 @@ func (n *Node) handleCalls() {
 	Handle(net, methodProgress, Plain(func(*struct{}) (progressResponse, error) { return n.ownProgress(), nil }))
 	Handle(net, methodSizes, Plain(func(*struct{}) (*sizesResponse, error) { return &sizesResponse{Sizes: n.ownSizes()}, nil }))
 	Handle(net, methodTransfer, n.answerTransfer)
-	Handle(net, methodCoordinate, n.Txns.coordinate)
-	Handle(net, methodMark, n.Txns.marked)
 	Handle(net, methodPull, Plain(n.pull))
 	Handle(net, methodSeal, n.seal)
+	for _, set := range n.Coordinators.Host {
+		for name, method := range set.Kind.Methods {
+			Handle(net, name, method)
+		}
+	}
 }

@@ -6,8 +6,7 @@ import (
 	"chronik/actors/control/controller"
 	"chronik/actors/control/membership"
 	"chronik/actors/control/metadata"
-	"chronik/actors/coordinators/groups"
-	"chronik/actors/coordinators/transactions"
+	"chronik/actors/coordinators"
 	"chronik/actors/shards/checkpointer"
 	"chronik/actors/shards/commit"
 	"chronik/actors/shards/mover"
@@ -31,10 +30,7 @@ type Options struct {
 	Retention    retention.Options
 	Cleaner      retention.CleanerOptions
 	Queue        commit.Options // of all shards
-	Groups       groups.Options
-	Transactions transactions.Options
-	// The partitions that the topics of coordinators will have which are not there yet.
-	OffsetsPartitions, TransactionsPartitions int32
+	Coordinators coordinators.Options
 
 	// ProducerBytes is the memory for what all shards know of idempotent producers.
 	ProducerBytes int64

@@ -59,7 +59,7 @@ func TestInitialMembersOutliveTheirNodes(t *testing.T) {
 // A shard that the cluster gives to a node which is stopping does not make it fail.
 func TestNewShardsDoNotFailAStop(t *testing.T) {
 	t.Parallel()
-	n := New(Ports{Ended: func(err error) { t.Errorf("it has ended: %v", err) }}, Self{}, nil)
+	n := New(Ports{Ended: func(err error) { t.Errorf("it has ended: %v", err) }}, Self{}, new(Options))
 	system := runtime.NewSystem(runtime.Options{Name: "stopping"})
 	require.NoError(t, system.Shutdown(t.Context()))
 	_, err := system.Spawn(runtime.Props{Name: "commit/2.1", New: func() runtime.Actor { return nil }})

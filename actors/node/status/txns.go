@@ -9,8 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"chronik/actors/coordinators/transactions"
 	"chronik/actors/health/doctor"
-	"chronik/actors/node/core"
 	"chronik/cluster/txnfsm"
 	"chronik/protocol/adminapi"
 )
@@ -109,9 +109,9 @@ func (x *Monitor) txnFacts(now time.Time) (out []doctor.Transaction) {
 // hanging returns the oldest transaction of each partition led here, if it has been open for
 // longer than any coordinator allows.
 func (x *Monitor) hanging() (out []doctor.Transaction) {
-	image, longest := x.Image.Load(), core.TxnConfigOf(nil).MaxTimeout // some may have begun before it was lowered
+	image, longest := x.Image.Load(), transactions.ConfigOf(nil).MaxTimeout // some may have begun before it was lowered
 	for _, node := range image.Brokers() {
-		longest = max(longest, core.TxnConfigOf(node).MaxTimeout)
+		longest = max(longest, transactions.ConfigOf(node).MaxTimeout)
 	}
 	before := x.Clock.Latest().Add(-longest)
 	for t := range image.Topics() {

@@ -1,4 +1,4 @@
-package grouplog
+package statelog
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"chronik/actors/coordinators/groups"
 	"chronik/actors/runtime"
 	"chronik/actors/shards/commit"
 )
@@ -22,7 +21,7 @@ type confirmAsked struct {
 
 // Fail implements runtime.Failer.
 func (m *confirmAsked) Fail(error) {
-	m.to.Send(&groups.Confirmed{Token: m.token, Code: kerr.CoordinatorNotAvailable.Code})
+	m.to.Send(&Confirmed{Token: m.token, Code: kerr.CoordinatorNotAvailable.Code})
 }
 
 // confirmed is the end of a round.
@@ -48,7 +47,7 @@ type rounds struct {
 func (l *Log) confirm(m *confirmAsked) {
 	f := l.byIndex[m.index]
 	if f == nil || f.leading != m.epoch {
-		m.to.Send(&groups.Confirmed{Token: m.token, Code: kerr.NotCoordinator.Code})
+		m.to.Send(&Confirmed{Token: m.token, Code: kerr.NotCoordinator.Code})
 		return
 	}
 	m.leadership = f.leadership
@@ -84,7 +83,7 @@ func (l *Log) confirmed(m *confirmed) {
 		if f != nil && f.leadership != c.leadership {
 			continue
 		}
-		out := &groups.Confirmed{Token: c.token}
+		out := &Confirmed{Token: c.token}
 		out.NextOffset, out.Code = f.confirmed(c.epoch, m.err)
 		c.to.Send(out)
 	}

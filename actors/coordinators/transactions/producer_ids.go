@@ -1,10 +1,11 @@
-package core
+package transactions
 
 import (
 	"context"
 	"sync"
 	"time"
 
+	"chronik/actors/coordinators/host"
 	"chronik/cluster/metafsm"
 )
 
@@ -13,7 +14,7 @@ import (
 // delivery.timeout.ms, and the metadata may have lost their majority when they ask. Ids that
 // are not used up at a stop are never given out.
 type ProducerIDs struct {
-	n *Node
+	n *host.Node
 
 	mu       sync.Mutex // guards what follows, for moments
 	blocks   []idBlock
@@ -23,8 +24,8 @@ type ProducerIDs struct {
 // idBlock are the ids from next on, before end.
 type idBlock struct{ next, end int64 }
 
-// begin begins to fetch the first block.
-func (p *ProducerIDs) begin(n *Node) {
+// start begins fetching the first block.
+func (p *ProducerIDs) start(n *host.Node) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.n = n
@@ -82,13 +83,13 @@ func (p *ProducerIDs) refill() {
 	})
 }
 
-// idFetchPause is the time between two attempts to fetch a block.
-const idFetchPause = time.Second
+// The timeout of an attempt to fetch a block, and the pause before the next attempt.
+const idFetchTimeout, idFetchPause = time.Second, time.Second
 
 // fetch has a block allocated, as soon as the metadata have a leader.
 func (p *ProducerIDs) fetch() (idBlock, bool) {
 	for {
-		ctx, cancel := p.n.Work.Within(p.n.Living, askTimeout)
+		ctx, cancel := p.n.Work.Within(p.n.Living, idFetchTimeout)
 		res, err := p.n.Propose(ctx, &metafsm.AllocateProducerIDs{
 			Broker: p.n.ID(), BootEpoch: p.n.BootEpoch, Count: metafsm.ProducerIDBlock,
 		})

@@ -1,10 +1,9 @@
-package grouplog_test
+package statelog_test
 
 import (
 	"time"
 
-	"chronik/actors/coordinators/grouplog"
-	"chronik/actors/coordinators/groups"
+	"chronik/actors/coordinators/statelog"
 	"chronik/actors/runtime"
 )
 
@@ -20,7 +19,7 @@ type fake struct {
 	w        *world
 	index    int
 	instance int
-	port     grouplog.Port
+	port     statelog.Port
 	self     *runtime.Ref
 	timer    *runtime.Timer
 
@@ -52,7 +51,7 @@ func newFake(w *world, index int) *fake {
 // Started implements runtime.Starter.
 func (f *fake) Started(ctx *runtime.Context) {
 	f.self = ctx.Self()
-	f.port = grouplog.NewPort(f.w.log)
+	f.port = statelog.NewPort(f.w.log)
 	f.port.Attach(ctx.Self(), int32(f.index))
 	f.timer = ctx.NewTimer(fakeTick{})
 	f.timer.Reset(f.w.delay(50 * time.Millisecond))
@@ -62,33 +61,33 @@ func (f *fake) Started(ctx *runtime.Context) {
 func (f *fake) Receive(_ *runtime.Context, msg any) {
 	w := f.w
 	switch msg.(type) {
-	case *groups.Restart, fakeTick:
+	case *statelog.Restart, fakeTick:
 	default:
 		if !f.restored {
 			return // sent to the instance before
 		}
 	}
 	switch m := msg.(type) {
-	case *groups.Restart:
+	case *statelog.Restart:
 		f.restored, f.next = true, m.Start
-	case *groups.Applied:
+	case *statelog.Applied:
 		f.applied(m)
-	case *groups.BecomeLeader:
+	case *statelog.BecomeLeader:
 		if m.Epoch < f.epoch || (f.leads && m.Leadership <= f.leadership) {
 			w.failf("coordinator %d: leads in %d (%v) and is told to lead in %d", f.index, f.epoch, f.leads, m.Epoch)
 		}
 		f.end()
 		f.leads, f.epoch, f.leadership = true, m.Epoch, m.Leadership
 		f.starts = append(f.starts, leadershipStart{start: m.Start, asked: len(w.asks)})
-	case *groups.Resign:
+	case *statelog.Resign:
 		if !f.leads || m.Epoch != f.epoch {
 			w.failf("coordinator %d: leads in %d (%v) and is told to resign in %d", f.index, f.epoch, f.leads, m.Epoch)
 		}
 		w.counts["resigned"]++
 		f.end()
-	case *groups.Appended:
+	case *statelog.Appended:
 		f.appended(m)
-	case *groups.Confirmed:
+	case *statelog.Confirmed:
 		f.confirmed(m)
 	case fakeTick:
 		f.tick()
@@ -109,14 +108,14 @@ func (f *fake) end() {
 }
 
 // applied checks that the log comes without a gap or a repetition.
-func (f *fake) applied(m *groups.Applied) {
+func (f *fake) applied(m *statelog.Applied) {
 	if m.BaseOffset != f.next || m.Batch.BaseOffset() != m.BaseOffset {
 		f.w.failf("coordinator %d: batch at %d, expected %d", f.index, m.BaseOffset, f.next)
 	}
 	f.next = m.Batch.NextOffset()
 }
 
-func (f *fake) appended(m *groups.Appended) {
+func (f *fake) appended(m *statelog.Appended) {
 	a := f.open[m.Token]
 	if a == nil {
 		f.late(m.Token)
@@ -132,7 +131,7 @@ func (f *fake) appended(m *groups.Appended) {
 	f.acked = max(f.acked, m.NextOffset)
 }
 
-func (f *fake) confirmed(m *groups.Confirmed) {
+func (f *fake) confirmed(m *statelog.Confirmed) {
 	least, ok := f.reads[m.Token]
 	delete(f.reads, m.Token)
 	switch {
@@ -175,7 +174,7 @@ func (f *fake) tick() {
 	a := &ask{id: uint64(len(w.asks)) + 1, partition: f.index, instance: f.instance, token: f.token}
 	w.asks = append(w.asks, a)
 	f.open[f.token] = a
-	f.port.Append(f.self, groups.Append{
+	f.port.Append(f.self, statelog.Append{
 		Partition: int32(f.index), Epoch: f.epoch, Leadership: f.leadership, Token: f.token, Batch: recordBatch(a.id),
 	})
 }

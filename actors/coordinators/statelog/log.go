@@ -1,4 +1,4 @@
-package grouplog
+package statelog
 
 import (
 	"context"
@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"chronik/actors/coordinators/groups"
 	"chronik/actors/events"
 	"chronik/actors/runtime"
 	"chronik/actors/shards/partition"
@@ -249,7 +248,7 @@ func (l *Log) deliver(ctx *runtime.Context, f *feed) {
 	v := log.View()
 	if f.next < v.LogStart() {
 		f.next, f.leading, f.leadership = v.LogStart(), -1, l.number()
-		f.to.Send(&groups.Restart{Start: f.next})
+		f.to.Send(&Restart{Start: f.next})
 	}
 	if f.next < v.HighWatermark() {
 		l.readOn(ctx, f, v)
@@ -287,7 +286,7 @@ func (l *Log) send(f *feed) {
 			if err != nil {
 				break // reads end at batch boundaries
 			}
-			f.to.Send(&groups.Applied{
+			f.to.Send(&Applied{
 				BaseOffset: b.BaseOffset(), Removed: max(b.BaseOffset()-f.next, 0), Batch: append(batch.Batch(nil), b...),
 			})
 			f.next = b.NextOffset()
@@ -308,7 +307,7 @@ func (l *Log) lead(f *feed) {
 		return // not before what an earlier coordinator appended has its outcome
 	}
 	f.leading, f.leadership = epoch, l.number()
-	f.to.Send(&groups.BecomeLeader{
+	f.to.Send(&BecomeLeader{
 		Epoch: epoch, Start: f.handle.Log().View().HighWatermark(), Leadership: f.leadership,
 	})
 }
@@ -322,7 +321,7 @@ func (f *feeds) number() uint64 {
 // resign ends the leadership that the coordinator was told of.
 func (f *feed) resign() {
 	if f.leading >= 0 {
-		f.to.Send(&groups.Resign{Epoch: f.leading})
+		f.to.Send(&Resign{Epoch: f.leading})
 		f.leading = -1
 	}
 }

@@ -1,4 +1,4 @@
-package grouplog_test
+package statelog_test
 
 import (
 	"context"
@@ -8,8 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"chronik/actors/coordinators/grouplog"
-	"chronik/actors/coordinators/groups"
+	"chronik/actors/coordinators/statelog"
 	"chronik/actors/events"
 	"chronik/actors/runtime"
 	"chronik/actors/runtime/simtest"
@@ -60,7 +59,7 @@ func newWorld(seed uint64) *world {
 		simShardLog: newSimShardLog(sim), system: sim.System(), role: new(commit.RoleCell),
 		base: make([]int32, simPartitions), hosted: make([]bool, simPartitions), live: make([]*fake, simPartitions),
 	}
-	w.log = w.spawn("grouplog", grouplog.Producer(grouplog.Options{
+	w.log = w.spawn("grouplog", statelog.Producer(statelog.Options{
 		ReadIndex: func(context.Context, uint64) error { return w.readIndex() },
 		Go:        func(job func()) { sim.After(w.delay(20*time.Millisecond), "readindex", job) },
 	}))
@@ -78,7 +77,7 @@ func newWorld(seed uint64) *world {
 		opts := partition.Options{ID: uint64(i) + 1, Queue: w.queue, Role: w.role}
 		w.parts = append(w.parts, w.spawn(fmt.Sprintf("partition/%d", i+1), func() runtime.Actor { return partition.New(opts, lane) }))
 		w.host(i)
-		w.coords = append(w.coords, w.spawn(groups.Name(int32(i), 0), func() runtime.Actor { return newFake(w, i) }))
+		w.coords = append(w.coords, w.spawn(fmt.Sprintf("coordinator/%d", i), func() runtime.Actor { return newFake(w, i) }))
 	}
 	w.open()
 	w.elect(true)
@@ -97,7 +96,7 @@ func (w *world) spawn(name string, producer func() runtime.Actor) *runtime.Ref {
 func (w *world) host(i int) {
 	w.base[i] += 100
 	w.hosted[i] = true
-	w.log.Send(grouplog.Host{Index: int32(i), Handle: &partition.Handle{
+	w.log.Send(statelog.Host{Index: int32(i), Handle: &partition.Handle{
 		ID: uint64(i) + 1, Shard: simShard, EpochBase: w.base[i], Ref: w.parts[i], Queue: w.queue, Role: w.role,
 		FindLog: func(id uint64) *partlog.Log { return w.store.Log(id) },
 	}})
@@ -105,7 +104,7 @@ func (w *world) host(i int) {
 
 func (w *world) unhost(i int) {
 	w.hosted[i] = false
-	w.log.Send(grouplog.Unhost{ID: uint64(i) + 1})
+	w.log.Send(statelog.Unhost{ID: uint64(i) + 1})
 }
 
 func (w *world) chaos() {

@@ -1,4 +1,4 @@
-package grouplog_test
+package statelog_test
 
 import (
 	"encoding/binary"
@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"chronik/actors/coordinators/grouplog"
+	"chronik/actors/coordinators/statelog"
 	"chronik/actors/runtime"
 	"chronik/actors/shards/commit"
 	"chronik/cluster/entry"
@@ -130,7 +130,7 @@ func (s *simShardLog) perform(it *shardfsm.ItemResult) {
 	if err != nil {
 		s.failf("apply: %v", err)
 	}
-	s.log.Send(grouplog.Changed{ID: it.Partition})
+	s.log.Send(statelog.Changed{ID: it.Partition})
 }
 
 func (s *simShardLog) info() raft.LeaderInfo {

@@ -1,11 +1,10 @@
-package grouplog
+package statelog
 
 import (
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"chronik/actors/coordinators/groups"
 	"chronik/actors/runtime"
 	"chronik/actors/shards/commit"
 	"chronik/cluster/entry"
@@ -14,12 +13,12 @@ import (
 
 type appendAsked struct {
 	to *runtime.Ref
-	a  groups.Append
+	a  Append
 }
 
 // Fail implements runtime.Failer.
 func (m *appendAsked) Fail(error) {
-	m.to.Send(&groups.Appended{Token: m.a.Token, Code: kerr.CoordinatorNotAvailable.Code})
+	m.to.Send(&Appended{Token: m.a.Token, Code: kerr.CoordinatorNotAvailable.Code})
 }
 
 type appendDone struct {
@@ -37,7 +36,7 @@ func (*appendDone) MessageClass() runtime.Class { return runtime.Reliable }
 func (l *Log) append(m *appendAsked) {
 	f := l.byIndex[m.a.Partition]
 	if f == nil || f.leading != m.a.Epoch || f.leadership != m.a.Leadership || f.to != m.to {
-		m.to.Send(&groups.Appended{Token: m.a.Token, Code: kerr.NotCoordinator.Code})
+		m.to.Send(&Appended{Token: m.a.Token, Code: kerr.NotCoordinator.Code})
 		return
 	}
 	f.inFlight++
@@ -78,7 +77,7 @@ func (l *Log) appendDone(ctx *runtime.Context, m *appendDone) {
 	case l.opts.Certain && errors.Is(m.res.Err, commit.ErrUnknownOutcome):
 		f.resign()
 	default:
-		f.to.Send(&groups.Appended{Token: m.token, Code: codeOf(&m.res), NextOffset: m.res.BaseOffset + m.records})
+		f.to.Send(&Appended{Token: m.token, Code: codeOf(&m.res), NextOffset: m.res.BaseOffset + m.records})
 	}
 	l.deliver(ctx, f)
 }

@@ -1,4 +1,4 @@
-package grouplog
+package statelog
 
 import (
 	"context"
@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"chronik/actors/coordinators/groups"
 	"chronik/actors/runtime"
 	"chronik/actors/shards/commit"
 	"chronik/actors/shards/partition"
@@ -44,18 +43,18 @@ func TestEverythingAskedIsAnswered(t *testing.T) {
 	sim, log, to, got := newBench(t)
 	port := NewPort(log)
 	port.Attach(to, 0)
-	port.Append(to, groups.Append{Partition: 0, Epoch: 1, Token: 7, Batch: nil})
+	port.Append(to, Append{Partition: 0, Epoch: 1, Token: 7, Batch: nil})
 	port.Confirm(to, 0, 1, 8)
 	require.True(t, sim.RunUntil(1000, func() bool { return len(got.got) == 2 }))
-	require.Equal(t, &groups.Appended{Token: 7, Code: kerr.NotCoordinator.Code}, got.got[0])
-	require.Equal(t, &groups.Confirmed{Token: 8, Code: kerr.NotCoordinator.Code}, got.got[1])
+	require.Equal(t, &Appended{Token: 7, Code: kerr.NotCoordinator.Code}, got.got[0])
+	require.Equal(t, &Confirmed{Token: 8, Code: kerr.NotCoordinator.Code}, got.got[1])
 	log.Stop()
 	sim.Run(1000)
-	port.Append(to, groups.Append{Partition: 0, Epoch: 1, Token: 9})
+	port.Append(to, Append{Partition: 0, Epoch: 1, Token: 9})
 	port.Confirm(to, 0, 1, 10)
 	require.True(t, sim.RunUntil(1000, func() bool { return len(got.got) == 4 }))
-	require.Equal(t, &groups.Appended{Token: 9, Code: kerr.CoordinatorNotAvailable.Code}, got.got[2])
-	require.Equal(t, &groups.Confirmed{Token: 10, Code: kerr.CoordinatorNotAvailable.Code}, got.got[3])
+	require.Equal(t, &Appended{Token: 9, Code: kerr.CoordinatorNotAvailable.Code}, got.got[2])
+	require.Equal(t, &Confirmed{Token: 10, Code: kerr.CoordinatorNotAvailable.Code}, got.got[3])
 }
 
 // Goal (R17): a partition that is sealed for its move to another shard is not confirmed:
@@ -115,8 +114,8 @@ func TestShardsAreConfirmedApart(t *testing.T) {
 	}
 	require.Equal(t, map[uint64]int{11: 2}, asked)
 	require.Equal(t, []any{
-		&groups.Confirmed{Token: 3, Code: kerr.CoordinatorNotAvailable.Code},
-		&groups.Confirmed{Token: 4, Code: kerr.CoordinatorNotAvailable.Code},
+		&Confirmed{Token: 3, Code: kerr.CoordinatorNotAvailable.Code},
+		&Confirmed{Token: 4, Code: kerr.CoordinatorNotAvailable.Code},
 	}, got.got)
 }
 
@@ -157,10 +156,10 @@ func TestFailedReadIsRepeated(t *testing.T) {
 	NewPort(log).Attach(to, 0)
 	sim.Run(100)
 	require.NotZero(t, fault.Fired())
-	require.Equal(t, []any{&groups.Restart{}}, got.got)
+	require.Equal(t, []any{&Restart{}}, got.got)
 	fault.Remove()
 	require.True(t, sim.RunUntil(1000, func() bool { return len(got.got) == 2 }))
-	require.IsType(t, &groups.Applied{}, got.got[1])
+	require.IsType(t, &Applied{}, got.got[1])
 }
 
 // Goal: a log that ends without a batch keeps no processor busy, and what comes later tells what is
@@ -189,7 +188,7 @@ func TestLogMayEndInWhatWasCompacted(t *testing.T) {
 	require.NoError(t, store.Log(1).Append(later, 1, 0))
 	log.Send(Changed{ID: 1})
 	sim.Run(100)
-	require.Equal(t, []any{&groups.Restart{}, &groups.Applied{BaseOffset: 1, Removed: 1, Batch: later}}, got.got)
+	require.Equal(t, []any{&Restart{}, &Applied{BaseOffset: 1, Removed: 1, Batch: later}}, got.got)
 }
 
 // Goal: a group that was deleted while this replica was away does not come back with it.
@@ -212,7 +211,7 @@ func TestRestoredPartitionIsDeliveredAnew(t *testing.T) {
 	require.NoError(t, part.Append(gone, 0, 0))
 	log.Send(Restored{ID: 1})
 	sim.Run(100)
-	require.Equal(t, []any{&groups.Restart{}, &groups.Applied{Batch: gone}}, got.got[2:])
+	require.Equal(t, []any{&Restart{}, &Applied{Batch: gone}}, got.got[2:])
 }
 
 func TestCodes(t *testing.T) {

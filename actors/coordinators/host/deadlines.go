@@ -1,14 +1,14 @@
-package groups
+package host
 
 import (
 	"cmp"
 	"container/heap"
 )
 
-// Deadlines are what an actor has to do at some time, earliest first. Nothing is ever taken
+// deadlines are what an actor has to do at some time, earliest first. Nothing is ever taken
 // out early: the state machines recognize what is no longer meant. The zero value is ready
 // for use.
-type Deadlines[T any] struct {
+type deadlines[T any] struct {
 	items dueItems[T]
 	seq   uint64
 }
@@ -19,23 +19,23 @@ type dueItem[T any] struct {
 	what T
 }
 
-// Add notes what is due at a time.
-func (d *Deadlines[T]) Add(atMs int64, what T) {
+// add notes what is due at a time.
+func (d *deadlines[T]) add(atMs int64, what T) {
 	d.seq++
 	heap.Push(&d.items, dueItem[T]{atMs, d.seq, what})
 }
 
-// Next returns the earliest deadline.
-func (d *Deadlines[T]) Next() (atMs int64, ok bool) {
+// next returns the earliest deadline.
+func (d *deadlines[T]) next() (atMs int64, ok bool) {
 	if len(d.items) == 0 {
 		return 0, false
 	}
 	return d.items[0].atMs, true
 }
 
-// Due takes out the earliest deadline if it has passed.
-func (d *Deadlines[T]) Due(nowMs int64) (what T, ok bool) {
-	if at, ok := d.Next(); !ok || at > nowMs {
+// due takes out the earliest deadline if it has passed.
+func (d *deadlines[T]) due(nowMs int64) (what T, ok bool) {
+	if at, ok := d.next(); !ok || at > nowMs {
 		return what, false
 	}
 	return heap.Pop(&d.items).(dueItem[T]).what, true

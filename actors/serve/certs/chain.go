@@ -56,7 +56,7 @@ func checkRenewal(file string, old, next, known []*x509.Certificate, now time.Ti
 	// Only the leaf's own issuer is required: one further up may be a cross-signature that was
 	// dropped on purpose.
 	if lost := issuerIn(old[1:], next[0]); !anchored && len(path) == 1 && lost != nil && !isRoot(lost) {
-		return fmt.Errorf("%s lacks the intermediate %q, which the chain in force has; append it", file, lost.Subject)
+		return fmt.Errorf("%s lacks the intermediate %q, which the chain in use has; append it", file, lost.Subject)
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ type Expiry struct {
 	At      time.Time
 }
 
-// Status describes what a [Store] has in force.
+// Status describes the files that a [Store] uses.
 type Status struct {
 	Leaf *x509.Certificate
 	// Intermediate is the certificate of the chain that expires first, apart from the leaf, and CA
@@ -110,7 +110,7 @@ type Status struct {
 	Gap string
 }
 
-// Status returns what is in force.
+// Status describes the files in use.
 func (s *Store) Status() Status {
 	st := s.now.Load()
 	status := Status{Leaf: st.chain[0], Intermediate: firstToExpire(st.chain[1:]), CA: firstToExpire(st.cas), Gap: st.gap}
@@ -120,7 +120,7 @@ func (s *Store) Status() Status {
 	return status
 }
 
-// Expires returns when the first certificate of the chain in force expires.
+// Expires returns when the first certificate of the chain in use expires.
 func (s *Store) Expires() time.Time {
 	status := s.Status()
 	if at := status.Intermediate.At; !at.IsZero() && at.Before(status.Leaf.NotAfter) {

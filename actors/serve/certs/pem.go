@@ -32,7 +32,7 @@ func readFile(path string) ([]byte, error) {
 
 var errNotPEM = errors.New("it is not a PEM file; convert DER with 'openssl x509' or 'openssl pkey', and PKCS #12 with 'openssl pkcs12'")
 
-// pemBlocks returns all blocks of a file. Unlike [pem.Decode], it does not skip damaged ones.
+// pemBlocks returns all blocks of a file. Unlike [pem.Decode], it does not skip corrupt ones.
 func pemBlocks(raw []byte) (blocks []*pem.Block, err error) {
 	const begin = "-----BEGIN"
 	raw = text.PEM(raw)

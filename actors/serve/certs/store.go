@@ -64,7 +64,7 @@ func digestOf(contents ...[]byte) digest {
 	return digest(h.Sum(nil))
 }
 
-// state is what is in force. It is immutable once published.
+// state holds the contents in use. It is immutable once published.
 type state struct {
 	config  *tls.Config
 	pair    tls.Certificate
@@ -72,7 +72,7 @@ type state struct {
 	gap     string              // why the chain looks incomplete, or empty
 	cas     []*x509.Certificate
 	revoked *revocations
-	problem error // why some file is not in force
+	problem error // why some file is not in use
 }
 
 // Open reads the files. A certificate outside its validity period is accepted here, because there
@@ -84,7 +84,7 @@ func Open(files Files) (*Store, error) {
 	return s, err
 }
 
-// Reload reads the files again and reports whether anything in force has changed. It returns why a
+// Reload reads the files again and reports whether anything in use has changed. It returns why a
 // file cannot be used, but the same reason only once. Both results can be set.
 func (s *Store) Reload() (changed bool, err error) {
 	s.mu.Lock()
@@ -189,7 +189,7 @@ func (s *Store) knownCAs(st *state) []*x509.Certificate {
 	known := append([]*x509.Certificate(nil), st.cas...)
 	for _, path := range s.files.KnownCAs {
 		if raw, err := readFile(path); err == nil {
-			cas, _ := parseCAs(path, raw) // whoever depends on the file reports its errors
+			cas, _ := parseCAs(path, raw) // the Store that uses the file reports its errors
 			known = append(known, cas...)
 		}
 	}
@@ -225,17 +225,17 @@ func (s *Store) Config() *tls.Config {
 	}
 }
 
-// Current returns the configuration that is in force. It must not be modified.
+// Current returns the configuration that is in use. It must not be modified.
 func (s *Store) Current() *tls.Config { return s.now.Load().config }
 
-// Problem returns why a file is not in force, or nil if all are.
+// Problem returns why a file is not in use, or nil if all are.
 func (s *Store) Problem() error { return s.now.Load().problem }
 
 // watchInterval is the time between two reloads.
 const watchInterval = 10 * time.Second
 
-// Watch reloads the files until ctx ends. It calls notify with nil after a change has come into
-// force, and with the reason when a file cannot be used.
+// Watch reloads the files until ctx is done. It calls notify with nil after a change has been
+// loaded, and with the reason when a file cannot be used.
 func (s *Store) Watch(ctx context.Context, notify func(error)) {
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()

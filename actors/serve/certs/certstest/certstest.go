@@ -1,4 +1,4 @@
-// Package certstest makes authorities and certificates for tests.
+// Package certstest creates CAs and certificates for tests.
 package certstest
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Authority vouches for certificates.
+// Authority is a certificate authority (CA).
 type Authority struct {
 	File string // PEM
 	Cert *x509.Certificate
@@ -32,7 +32,7 @@ type Pair struct {
 	TLS       tls.Certificate
 }
 
-// New returns an authority of its own.
+// New returns a new self-signed CA.
 func New(t testing.TB) *Authority {
 	t.Helper()
 	key := newKey(t)
@@ -50,7 +50,7 @@ func New(t testing.TB) *Authority {
 	return a
 }
 
-// Issue returns a certificate for 127.0.0.1 and localhost that is valid for so long.
+// Issue returns a certificate for 127.0.0.1 and localhost that is valid for the given time.
 func (a *Authority) Issue(t testing.TB, subject pkix.Name, valid time.Duration) Pair {
 	t.Helper()
 	dir, key := t.TempDir(), newKey(t)
@@ -70,7 +70,7 @@ func (a *Authority) Issue(t testing.TB, subject pkix.Name, valid time.Duration) 
 	return p
 }
 
-// Pool returns the authority alone.
+// Pool returns a pool that holds only this CA.
 func (a *Authority) Pool() *x509.CertPool {
 	pool := x509.NewCertPool()
 	pool.AddCert(a.Cert)

@@ -124,3 +124,17 @@ func TestCompareQueries(t *testing.T) {
 	}
 	require.Equal(t, adminapi.CompareQuery{Topic: "t", Partition: 2, From: 3, To: 9}, got)
 }
+
+// Goal: a request for a dry run never changes the cluster.
+func TestUnsupportedDryRunIsRejected(t *testing.T) {
+	t.Parallel()
+	url := serve(t, admin.Options{Change: func(context.Context, adminapi.Change) (*adminapi.Progress, error) {
+		return &adminapi.Progress{}, nil
+	}})
+	for action, status := range map[string]int{"transfer-leader": 400, "drain": 400, "undrain": 400, "remove": 400, "rebalance": 200, "upgrade": 200} {
+		resp, err := http.Post(url+"/api/v1/cluster/"+action, "application/json", strings.NewReader(`{"node":"4","dry_run":true}`))
+		require.NoError(t, err)
+		resp.Body.Close()
+		require.Equal(t, status, resp.StatusCode, action)
+	}
+}

@@ -17,6 +17,9 @@ func (a api) cluster(r *http.Request) (*adminapi.Cluster, error) {
 
 func (a api) change(r *http.Request, c adminapi.Change) (*adminapi.Progress, error) {
 	c.Action = r.PathValue("action")
+	if c.DryRun && c.Action != adminapi.ActionRebalance && c.Action != adminapi.ActionUpgrade {
+		return nil, httpapi.Errorf(http.StatusBadRequest, "%s does not support dry_run, and nothing was changed: omit dry_run to apply the change", c.Action)
+	}
 	return a.opts.Change(r.Context(), c)
 }
 

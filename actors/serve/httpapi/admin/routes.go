@@ -66,7 +66,7 @@ func (a api) clusterRoutes() []httpapi.Route {
 		Method: post, Path: "/api/v1/cluster/{action}", Permission: httpapi.Alter, Handler: httpapi.JSONBody(a.change),
 		BodyBytesMax: requestBytesMax, Audit: httpapi.AuditBody,
 		Summary:     "Take the next steps of a cluster change",
-		Description: "Repeat the request, on any node, until `done` is true. Only `rebalance` and `upgrade` honor `dry_run`.",
+		Description: "Repeat the request, on any node, until `done` is true. Only `rebalance` and `upgrade` accept `dry_run`.",
 		Params: []httpapi.Param{{Name: "action", Type: "string", Description: "The change, named like its `chronik cluster` command.", Values: []string{
 			adminapi.ActionTransfer, adminapi.ActionDrain, adminapi.ActionUndrain, adminapi.ActionRemove, adminapi.ActionRebalance, adminapi.ActionUpgrade,
 		}}},

@@ -6,14 +6,14 @@ import (
 	pb "github.com/lni/dragonboat/v4/raftpb"
 )
 
-// entryCache holds the last entries of one replica without gaps, so that
-// reading behind the log's end needs no disk. Commands are referenced, not
-// copied: Raft never changes them. The replica's mu guards it.
+// entryCache holds the last entries of one replica, without gaps, so that reads near the end of the
+// log do not touch the disk. Commands are referenced, not copied: Raft never modifies them. The
+// replica's mu guards the cache.
 type entryCache struct {
 	entries []pb.Entry
 }
 
-// first is the index of the oldest cached entry; only if not empty.
+// first returns the index of the oldest cached entry. The cache must not be empty.
 func (c *entryCache) first() uint64 { return c.entries[0].Index }
 
 func (c *entryCache) covers(index uint64) bool {
@@ -42,7 +42,7 @@ func (c *entryCache) truncate(index uint64) {
 func (c *entryCache) evict(index uint64) {
 	n := 0
 	for n < len(c.entries) && c.entries[n].Index < index {
-		c.entries[n] = pb.Entry{} // the array lives on: let go of the command
+		c.entries[n] = pb.Entry{} // the array stays reachable: release the command
 		n++
 	}
 	c.entries = c.entries[n:]
@@ -53,8 +53,8 @@ func (c *entryCache) evict(index uint64) {
 
 func cachedBytes(e *pb.Entry) int64 { return int64(len(e.Cmd)) + 96 }
 
-// cacheBudget bounds the bytes of all caches: the oldest entries, in the order
-// they were saved, go first.
+// cacheBudget bounds the total size of all caches. Entries are evicted in the order in which they
+// were saved.
 type cacheBudget struct {
 	limit int64
 
@@ -66,12 +66,12 @@ type cacheBudget struct {
 // cachedRun is the entries one update put into a replica's cache.
 type cachedRun struct {
 	rep   *replica
-	next  uint64 // index behind the last
+	next  uint64 // index after the last entry
 	bytes int64
 }
 
-// add accounts a run and returns the runs that have to go to make room. The
-// caller evicts them after it let go of all replica locks.
+// add accounts for a run and returns the runs that must be evicted. The caller evicts them after
+// releasing all replica locks.
 func (b *cacheBudget) add(run cachedRun, evict []cachedRun) []cachedRun {
 	b.mu.Lock()
 	defer b.mu.Unlock()

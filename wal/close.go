@@ -2,18 +2,18 @@ package wal
 
 import "errors"
 
-// Close writes what only memory knows (commit indexes, Raft's marks), marks
-// the log as complete and closes it. It returns the failure if there was one.
-// Repeated calls return nil. Callers must have stopped; NodeHost.Close does it
-// last.
+// Close writes the state that exists only in memory (commit indexes, Raft's compaction marks),
+// appends a close record and closes the log. It returns the store's failure, if any. Repeated calls
+// return nil. All users must have stopped; NodeHost.Close calls it last.
 func (s *LogStore) Close() error {
 	var err error
 	s.closing.Do(func() { err = s.close() })
 	return err
 }
 
-// StopWaiting ends the log with a [DiskFullError] if it has to wait for room on the disk, now or
-// later. Who closes what writes to the log calls it first: a writer that waits would not end.
+// StopWaiting makes the log fail with a [DiskFullError] instead of waiting for disk space, now and
+// in future. Call it before shutting down the log's writers: a writer that waits for space would
+// never return.
 func (s *LogStore) StopWaiting() { s.spares.stopWaiting() }
 
 func (s *LogStore) close() error {
@@ -31,14 +31,14 @@ func (s *LogStore) close() error {
 	s.monitor.close()
 	s.metrics.unregister(s.opts.Registerer)
 	if _, diskFull := errors.AsType[*DiskFullError](s.fail.get()); diskFull {
-		<-s.writer.done // the disk answers
+		<-s.writer.done // the disk is responsive
 		s.files.close()
 		s.lock.Close()
 		return s.fail.get()
 	}
 	if s.fail.get() != nil {
-		// The writer, or whoever prepares files, may hang in the disk: leave
-		// their files open and give up only the lock.
+		// The writer or the goroutine that prepares files may be stuck in disk I/O. Leave their
+		// files open and release only the lock.
 		s.lock.Close()
 		return s.fail.wait()
 	}
@@ -46,8 +46,8 @@ func (s *LogStore) close() error {
 	return s.lock.Close()
 }
 
-// writeClose saves what memory is ahead of the log, then says in a record of
-// its own that everything before it is synced.
+// writeClose saves the state that is newer in memory than on disk. It then writes a separate close
+// record, which proves that everything before it is synced.
 func (s *LogStore) writeClose() {
 	r := newRequest()
 	for _, rep := range s.sortedReplicas() {

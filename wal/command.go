@@ -37,20 +37,20 @@ func Command(e pb.Entry) ([]byte, error) {
 	return nil, errCompressed
 }
 
-// sumMark is the upper half of an entry's RespondedTo whose lower half is the CRC32C of
-// its command. The field belongs to Dragonboat's client sessions, which nothing here
-// uses; in an entry without one it is 0.
+// sumMark in the upper half of an entry's RespondedTo means that the lower half is the CRC32C of
+// its command. The field belongs to Dragonboat's client sessions, which Chronik does not use; it is
+// 0 in an entry without a checksum.
 const sumMark = 0xC3C32C01
 
-// SumCommand has e bring the checksum of its command along. It is for the one who
-// proposes: the log writes that checksum, where it else would read all commands of a
-// group between the fsync of the group before and its own, when the disk has nothing to do.
+// SumCommand stores the checksum of e's command in e. The proposer calls it. Otherwise the log
+// would checksum all commands of a group between the previous group's fsync and its own, while the
+// disk is idle.
 func SumCommand(e *pb.Entry) {
 	e.RespondedTo = sumMark<<32 | uint64(crc32.Checksum(e.Cmd, castagnoli))
 }
 
-// IsIntact reports false if e brings a checksum along that is not its command's. Who has
-// e from another node must ask: the log relies on it.
+// IsIntact reports false if e carries a checksum that does not match its command. Callers must
+// check entries received from another node: the log trusts the checksum.
 func IsIntact(e *pb.Entry) bool {
 	return e.RespondedTo>>32 != sumMark || uint32(e.RespondedTo) == crc32.Checksum(e.Cmd, castagnoli)
 }

@@ -1,23 +1,24 @@
-// Package wal is the node's write-ahead log and, on top of it, Dragonboat's
-// log store (raftio.ILogDB): one log for all Raft replicas of the node.
+// Package wal implements the node's write-ahead log, shared by all Raft replicas on the node, and
+// exposes it as Dragonboat's log store (raftio.ILogDB).
 //
-// [LogStore] is the only main type. Step workers hand it Raft updates through
-// SaveRaftState; the writer gathers what all workers queued, writes it with one
-// pwritev and makes it durable with one fdatasync, while it writes what came
-// next. Files are preallocated, written with zeros beforehand if there is time, and
-// recycled, as an fdatasync that need not touch metadata is several times faster.
-// Writes and large reads go past the page cache (vfs.BypassCache): hardly anything is
-// read twice. Where the entries of each replica lie is kept in memory; recent entries
-// are kept by reference so that reading the disk is rare. FORMAT.md describes the
-// bytes, the recovery algorithm and why a crash at any point is safe.
+// [LogStore] is the main type. Dragonboat's step workers pass it Raft updates through
+// SaveRaftState. The writer takes everything that is queued, writes it with one pwritev and makes
+// it durable with one fdatasync; the next group can be written during that sync. Files are
+// preallocated, zero-filled when there is time, and recycled, because an fdatasync that does not
+// update metadata is several times faster. Writes and large reads bypass the page cache
+// (vfs.BypassCache), because little is read twice. An in-memory index holds the position of each
+// replica's entries, and recent entries are cached by reference, so disk reads are rare. FORMAT.md
+// describes the file format, the recovery algorithm and why a crash at any point is safe.
 //
-// A file that others keep by a second name is never written again ([EntryFiles]).
+// A file that another component has hard-linked is never overwritten ([EntryFiles]).
 //
-// The log never decides what may be forgotten: an entry's bytes go only below
-// both Raft's own mark (RemoveEntriesTo) and the checkpoint of the replica's
-// state machine (SetCheckpoint). It never repeats a failed write or fsync and
-// never acknowledges anything after one: it calls Options.OnFatal once.
+// The log does not decide what may be discarded. An entry is released only when it is covered by
+// both Raft's compaction mark (RemoveEntriesTo) and the checkpoint of the replica's state machine
+// (SetCheckpoint).
 //
-// All exported methods are goroutine-safe, with the limits that raftio.ILogDB
-// states (one SaveRaftState at a time for one replica).
+// A write that fails because the disk is full is repeated when there is space. Any other failed
+// write or fsync is final: the log calls Options.OnFatal once and acknowledges nothing afterwards.
+//
+// All exported methods are goroutine-safe, within the limits of raftio.ILogDB (one SaveRaftState at
+// a time per replica).
 package wal

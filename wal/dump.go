@@ -10,7 +10,7 @@ import (
 	"chronik/wal/vfs"
 )
 
-// Kinds of DumpRecord that are no records.
+// Values of DumpRecord.Kind that do not describe a record.
 const (
 	// DumpEnd marks where the records of a file end.
 	DumpEnd = "end"
@@ -18,8 +18,8 @@ const (
 	DumpUnused = "unused"
 )
 
-// DumpRecord is one record of the log, or the place where the records of a
-// file end, for people and tools.
+// DumpRecord describes one record of the log, or the end of a file's records, for diagnostic
+// output.
 type DumpRecord struct {
 	File       string        `json:"file"`
 	Offset     int64         `json:"offset"`           // of the record in its file, bytes
@@ -38,7 +38,7 @@ type DumpRecord struct {
 	LastIndex  uint64        `json:"last_index,omitempty"`  // of the entries; of the replica's log in a base record
 	Entries    []DumpEntry   `json:"entries,omitempty"`
 	Link       *DumpLink     `json:"link,omitempty"`   // in file-start and release records
-	Damage     string        `json:"damage,omitempty"` // of an end: what is there instead of a record; empty if nothing is
+	Damage     string        `json:"damage,omitempty"` // for an end: why there is no valid record here; empty if nothing was written
 }
 
 // DumpEntry is one Raft entry of a record.
@@ -46,26 +46,24 @@ type DumpEntry struct {
 	Index uint64 `json:"index"`
 	Term  uint64 `json:"term"`
 	Bytes int64  `json:"bytes"` // header and command
-	// Command is what the shard's state machine is given, nil for entries that
-	// are Raft's own. Its meaning is not known here.
+	// Command is the input of the shard's state machine, or nil for Raft's internal entries. This
+	// package does not interpret it.
 	Command []byte `json:"-"`
 	Error   string `json:"error,omitempty"` // why there is no command
 }
 
-// DumpLink says how files belong together.
+// DumpLink describes how a file is chained to the others.
 type DumpLink struct {
 	PrevFile   uint64 `json:"prev_file,omitempty"` // file before this one
-	PrevEnd    uint64 `json:"prev_end,omitempty"`  // records of it above this LSN do not count
+	PrevEnd    uint64 `json:"prev_end,omitempty"`  // its records above this LSN are ignored
 	OldestFile uint64 `json:"oldest_file"`         // oldest file that is needed
 }
 
-// Dump calls fn for every record in the log files of dir in the order of the
-// files, and for the end of each, until fn returns an error, which is
-// returned. It neither locks nor writes, so it also works on a copy or beside a
-// running node, where the last record may look damaged. Records that do not
-// count (cut tails, released files) are shown as well. Errors: those of the
-// file system, *VersionError for a newer format, and a directory without log
-// files.
+// Dump calls fn for every record in the log files of dir, in file order, and for the end of each
+// file. It stops at fn's first error and returns it. Dump takes no lock and writes nothing, so it
+// also works on a copy or next to a running node, where the last record may appear corrupt. It
+// includes records that recovery ignores (truncated tails, released files). It fails on file system
+// errors, with *VersionError for a newer format, and if dir contains no log files.
 func Dump(fsys vfs.FS, dir string, fn func(DumpRecord) error) error {
 	names, err := fsys.List(dir)
 	if err != nil {
@@ -141,7 +139,7 @@ func dumpRecords(sc *scanner, name string, fn func(DumpRecord) error) error {
 			end.Kind = DumpUnused
 		}
 		if !errors.Is(err, errNoRecord) {
-			end.Damage = err.Error() // in a recycled file also what an earlier use left
+			end.Damage = err.Error() // in a recycled file, this may be old content
 		}
 		return fn(end)
 	}

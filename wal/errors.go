@@ -8,8 +8,8 @@ import (
 var (
 	// ErrClosed is returned by every method after Close.
 	ErrClosed = errors.New("wal: closed")
-	// ErrDiskHung is given to Options.OnFatal when one write with its fsync
-	// took longer than Options.FsyncLimit.
+	// ErrDiskHung is passed to Options.OnFatal when a write or fsync takes longer than
+	// Options.FsyncLimit.
 	ErrDiskHung = errors.New("wal: disk is not responding")
 	// ErrNotRetained is returned by ReadEntries when a part of the range is
 	// not in the log: released, replaced by a snapshot, or never written.
@@ -22,9 +22,8 @@ var (
 	ErrTooLarge = errors.New("wal: update is too large for one record")
 )
 
-// DiskFullError tells that the disk had no room for what the log was to write while nobody could
-// wait: when it was opened or closed. All that was acknowledged is there, so that
-// Options.OnFatal is not called.
+// DiskFullError reports that the disk was full at a time when the log could not wait for space:
+// while opening or closing. No acknowledged data is lost, so Options.OnFatal is not called.
 type DiskFullError struct{ Err error }
 
 // Error implements error.
@@ -32,14 +31,14 @@ func (e *DiskFullError) Error() string {
 	return "no disk space for the write-ahead log: " + e.Err.Error()
 }
 
-// Unwrap returns what the disk said.
+// Unwrap returns the file system's error.
 func (e *DiskFullError) Unwrap() error { return e.Err }
 
-// CorruptionError tells that bytes which were durable once are damaged now.
-// The replicas whose entries they are must be replaced; nothing repairs them.
+// CorruptionError reports that previously durable bytes are corrupt. The replicas that own the
+// affected entries must be replaced; the log cannot be repaired.
 type CorruptionError struct {
 	Path   string // file
-	Offset int64  // where the damaged record or entry begins, in bytes
+	Offset int64  // where the corrupt record or entry begins, in bytes
 	Err    error  // what is wrong with it
 }
 
@@ -51,7 +50,7 @@ func (e *CorruptionError) Error() string {
 // Unwrap returns the cause.
 func (e *CorruptionError) Unwrap() error { return e.Err }
 
-// VersionError tells that a file was written by a newer version of the format.
+// VersionError reports a file written in a newer format version.
 type VersionError struct {
 	Path      string
 	Found     uint32 // version in the file

@@ -7,16 +7,15 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// failure is the store's way to stop: the first error wins, is told once, and
-// from then on nothing is acknowledged.
+// failure records the error that stops the store. The first error wins and is reported once;
+// nothing is acknowledged afterwards.
 //
-// Waiters are let go only after OnFatal has returned: an error that
-// SaveRaftState returns makes Dragonboat panic, and the owner should have had
-// the chance to say why and to exit in its own way.
+// Waiters are released only after OnFatal has returned. An error from SaveRaftState makes
+// Dragonboat panic, and the owner should first be able to report the cause and exit cleanly.
 type failure struct {
 	log      zerolog.Logger
 	onFatal  func(error)
-	notify   func()        // wakes who waits for anything else
+	notify   func()        // wakes goroutines that wait for other conditions
 	reported chan struct{} // closed when OnFatal has returned
 
 	mu  sync.Mutex
@@ -53,7 +52,7 @@ func (f *failure) fail(err error) {
 	}()
 }
 
-// get returns the reason, or nil while all is well.
+// get returns the failure, or nil if there is none.
 func (f *failure) get() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -66,8 +65,8 @@ func (f *failure) wait() error {
 	return f.get()
 }
 
-// unlessFailed runs fn only if nothing has failed, and excludes that a failure
-// is recorded meanwhile: what fn acknowledges was acknowledged before it.
+// unlessFailed runs fn only if the store has not failed, and prevents a failure from being recorded
+// while fn runs. Whatever fn acknowledges is therefore acknowledged before any failure.
 func (f *failure) unlessFailed(fn func()) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

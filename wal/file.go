@@ -26,7 +26,7 @@ type walFile struct {
 
 	// Guarded by fileTable.mu.
 	handle  vfs.File // nil: not open
-	readers int      // reads under way; the file may not be recycled
+	readers int      // reads in progress; they prevent recycling
 	used    int64    // bytes up to the end of the last record, once the next file is begun
 	pinned  bool     // the writer uses handle; it stays open
 }
@@ -45,8 +45,8 @@ func parseFileName(name string) (seq uint64, ok bool) {
 	return seq, err == nil && seq > 0
 }
 
-// fileTable knows the files that hold records, oldest first, and bounds the
-// descriptors open for reading.
+// fileTable tracks the files that contain records, oldest first, and bounds the descriptors open
+// for reading.
 type fileTable struct {
 	fs      vfs.FS
 	maxOpen int
@@ -62,8 +62,8 @@ func newFileTable(fs vfs.FS, maxOpen int) *fileTable {
 	return &fileTable{fs: fs, maxOpen: maxOpen, idle: func() {}, byID: make(map[uint32]*walFile)}
 }
 
-// add appends the file that is written from now on; its handle stays open
-// until the next one is added. used says how much of the one before was.
+// add appends the new active file. Its handle stays open until the next file is added. used is the
+// number of bytes written to the previous file.
 func (t *fileTable) add(f *walFile, handle vfs.File, used int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -121,7 +121,7 @@ func (t *fileTable) open(f *walFile) (vfs.File, error) {
 	return f.handle, nil
 }
 
-// shrink closes what is open beyond the limit and not being read. mu is held.
+// shrink closes idle handles beyond the limit. mu is held.
 func (t *fileTable) shrink() {
 	for i := 0; i < len(t.lru) && len(t.lru) > t.maxOpen; {
 		f := t.lru[i]
@@ -156,8 +156,8 @@ func (t *fileTable) takeBefore(seq uint64) []*walFile {
 	return taken
 }
 
-// oldestAfterRelease returns the sequence of the first file that stays if the
-// files below seq go, and how many go.
+// oldestAfterRelease returns the sequence of the oldest file that remains if the files below seq
+// are released, and the number of files released.
 func (t *fileTable) oldestAfterRelease(seq uint64) (oldest uint64, n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

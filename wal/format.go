@@ -7,7 +7,7 @@ import (
 	"hash/crc32"
 )
 
-// Everything on disk is little-endian. FORMAT.md has the whole picture.
+// All integers on disk are little-endian. FORMAT.md gives an overview.
 const (
 	formatVersion = 1
 
@@ -32,19 +32,19 @@ var (
 	errBadFile    = errors.New("file header is missing or corrupt")
 )
 
-// recordKind says what a record holds. Values are on disk: never renumber.
+// recordKind identifies a record's payload. The values are stored on disk: never renumber them.
 type recordKind uint8
 
 const (
 	kindFileStart recordKind = 1 // first record of each file
 	kindBase      recordKind = 2 // the small records of one replica, repeated in each file (R13)
-	kindUpdate    recordKind = 3 // one Raft update, whole or not at all
+	kindUpdate    recordKind = 3 // one Raft update, applied atomically
 	kindSnapshot  recordKind = 4 // a snapshot record that leaves the entries alone
 	kindBootstrap recordKind = 5
 	kindForget    recordKind = 6 // the replica's data is gone
-	kindImport    recordKind = 7 // the replica begins anew from a snapshot
+	kindImport    recordKind = 7 // the replica is reset to an imported snapshot
 	kindRelease   recordKind = 8 // files below the named sequence are not needed any more
-	kindClose     recordKind = 9 // orderly end: everything before it is synced
+	kindClose     recordKind = 9 // clean shutdown: everything before it is synced
 )
 
 var kindNames = [...]string{
@@ -68,10 +68,10 @@ func (k recordKind) String() string {
 //	| magic  | version | crc | fileSeq | storeID  | capacity | zero  |
 //	+--------+---------+-----+---------+----------+----------+-------+
 //
-// crc is CRC32C over the header with the crc field zero. storeID is drawn when
+// crc is CRC32C over the header with the crc field zero. storeID is chosen when
 // the directory is created: with fileSeq it seeds the checksum of every
 // record, so that records of an earlier use of the file, or of another log,
-// are never taken for this one's.
+// are never accepted.
 type fileHeader struct {
 	version  uint32
 	seq      uint64
@@ -90,9 +90,8 @@ func (h fileHeader) encode() []byte {
 	return b
 }
 
-// decodeFileHeader returns errBadFile, or *VersionError (without a path) for a
-// version this code does not know. Only magic, version and crc keep their
-// place in all versions.
+// decodeFileHeader returns errBadFile for an invalid header, or *VersionError (without a path) for
+// a newer version. Only magic, version and crc have the same position in all versions.
 func decodeFileHeader(b []byte) (fileHeader, error) {
 	if len(b) < fileHeaderBytes || [8]byte(b[:8]) != fileMagic {
 		return fileHeader{}, errBadFile
@@ -115,7 +114,7 @@ func decodeFileHeader(b []byte) (fileHeader, error) {
 	return h, nil
 }
 
-// recordSeed begins the checksum of each record header in a file.
+// recordSeed returns the initial checksum value for the record headers of a file.
 func recordSeed(storeID, fileSeq uint64) uint32 {
 	var b [16]byte
 	le.PutUint64(b[:], storeID)
@@ -131,11 +130,11 @@ func recordSeed(storeID, fileSeq uint64) uint32 {
 //	+-----+--------+-----+--------+---------+---------+------+------+
 //
 // crc is CRC32C over bytes [4, 40), seeded by recordSeed. length counts the
-// payload behind the header, without padding. lsn numbers the records of the
+// payload after the header, without padding. lsn numbers the records of the
 // log; synced is the highest lsn known to be durable when this record was
-// written (R12). fileSeq holds the low 32 bits, to tell strangers quickly.
+// written (R12). fileSeq holds the low 32 bits, to reject foreign records quickly.
 // bodyCRC is CRC32C over the payload except the bytes of commands, which
-// their entry headers cover: each byte is summed once.
+// their entry headers cover: each byte is checksummed once.
 type recordHeader struct {
 	length  uint32
 	lsn     uint64

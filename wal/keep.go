@@ -6,10 +6,9 @@ import (
 	"chronik/wal/vfs"
 )
 
-// EntryFiles are the log's files as seen by one replica's state machine, which may
-// keep them: a file with a second name (vfs.FS.Link) is never written again, whatever
-// the log does. So what a state machine needs of its entries for long need not be
-// written a second time.
+// EntryFiles gives one replica's state machine access to the log's files. The state machine may
+// keep a file by hard-linking it (vfs.FS.Link); the log never overwrites a file that has another
+// link. Data that the state machine needs long-term therefore does not have to be written twice.
 type EntryFiles struct {
 	s                  *LogStore
 	shardID, replicaID uint64
@@ -20,9 +19,9 @@ func (s *LogStore) EntryFiles(shardID, replicaID uint64) EntryFiles {
 	return EntryFiles{s: s, shardID: shardID, replicaID: replicaID}
 }
 
-// Complete has the log go on in the next file. All entries that were saved before the
-// call then lie in complete files. What is left of the file in use stays empty, so
-// call it rarely. It waits for the disk. Any error is final. Goroutine-safe.
+// Complete rolls the log to the next file, so that all entries saved before the call are in
+// complete files. The rest of the active file stays unused, so call it rarely. It blocks on the
+// disk. Any error is final. Goroutine-safe.
 func (f EntryFiles) Complete() error {
 	r := newRequest()
 	_, _, oldest := f.s.files.usage()
@@ -31,11 +30,11 @@ func (f EntryFiles) Complete() error {
 	return f.s.writer.submit(r)
 }
 
-// Locate returns the path of the complete file with the entry at index, how many bytes of
-// it hold records, and where in it the entry's command ends. It returns false if there is
-// no such entry, or if its file is still being written. The file may be released at any
-// time unless the entry lies above the replica's last checkpoint; its path is never used
-// again. Goroutine-safe.
+// Locate returns the path of the complete file that contains the entry at index, the number of
+// bytes in that file that hold records, and the position where the entry's command ends. It returns
+// false if there is no such entry or its file is still being written. The file may be released at
+// any time unless the entry is above the replica's last checkpoint; its path is never reused.
+// Goroutine-safe.
 func (f EntryFiles) Locate(index uint64) (path string, used, end int64, ok bool) {
 	rep := f.s.find(f.shardID, f.replicaID)
 	if rep == nil {
@@ -54,15 +53,15 @@ func (f EntryFiles) Locate(index uint64) (path string, used, end int64, ok bool)
 	return path, used, int64(at.off) + int64(at.size), ok
 }
 
-// Recycle takes a file back that the caller has kept and nobody reads any more: the log
-// may use it again. It returns false if the file has a further name or the log has
-// enough files; the caller then removes it. Goroutine-safe.
+// Recycle returns a kept file that has no more readers to the log for reuse. It returns false if
+// the file has another hard link or the log has enough files; the caller then removes it.
+// Goroutine-safe.
 func (f EntryFiles) Recycle(path string) bool {
 	return f.s.spares.takeBack(path)
 }
 
-// complete returns the path of a file that is not written any more, and how many bytes of it
-// were.
+// complete returns the path of a file that is no longer written, and the number of bytes written to
+// it.
 func (t *fileTable) complete(id uint32) (path string, used int64, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -71,13 +70,13 @@ func (t *fileTable) complete(id uint32) (path string, used int64, ok bool) {
 		return "", 0, false
 	}
 	if file.used == 0 {
-		return file.path, file.capacity, true // of an earlier run
+		return file.path, file.capacity, true // written by an earlier process
 	}
 	return file.path, file.used, true
 }
 
-// takeBack moves a file that had left the log into its directory, under a sequence that no
-// file has had, and has it wait for its next use.
+// takeBack moves a kept file back into the log's directory under a new sequence and queues it for
+// reuse.
 func (p *spares) takeBack(path string) bool {
 	info, err := p.opts.FS.Stat(path)
 	if err != nil || info.Links != 1 || info.Size != p.opts.FileBytes {
@@ -88,7 +87,7 @@ func (p *spares) takeBack(path string) bool {
 		return false
 	}
 	f := &walFile{seq: seq, path: filePath(p.opts.Dir, seq), capacity: info.Size}
-	if file, err := p.opts.FS.Open(path); err == nil { // its readers have left it in memory
+	if file, err := p.opts.FS.Open(path); err == nil { // drop the pages that its readers left in the page cache
 		vfs.Forget(file)
 		file.Close()
 	}
@@ -99,7 +98,7 @@ func (p *spares) takeBack(path string) bool {
 	return true
 }
 
-// recycleSeq returns a new sequence if one more file may wait for its next use.
+// recycleSeq returns a new sequence if the queue of files for reuse can take one more.
 func (p *spares) recycleSeq() (seq uint64, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -109,5 +108,5 @@ func (p *spares) recycleSeq() (seq uint64, ok bool) {
 	return p.newSeq(), true
 }
 
-// errKept tells that somebody has kept a file that the log has released.
+// errKept reports that a released file has another hard link and must not be reused.
 var errKept = errors.New("wal: released file has another hard link")

@@ -13,7 +13,7 @@ import (
 )
 
 // Name is the type of this log store. Dragonboat writes it into its data
-// directory and refuses to open it with another one.
+// directory and rejects to open it with another one.
 const Name = "chronik-wal-1"
 
 var _ raftio.ILogDB = (*LogStore)(nil)
@@ -94,8 +94,8 @@ type factory struct{ s *LogStore }
 
 func (f factory) Name() string { return Name }
 
-// Create returns the store. Dragonboat's directories are not used: the log
-// lies where Open was told. Its callback is never called, see Options.Events.
+// Create returns the store. It ignores Dragonboat's directories, because the log is in Options.Dir,
+// and never calls Dragonboat's callback; see Options.Events.
 func (f factory) Create(config.NodeHostConfig, config.LogDBCallback, []string, []string) (raftio.ILogDB, error) {
 	if err := f.s.fail.get(); err != nil {
 		return nil, err
@@ -103,14 +103,16 @@ func (f factory) Create(config.NodeHostConfig, config.LogDBCallback, []string, [
 	return f.s, nil
 }
 
-// SaveRaftState makes state, entries and installed snapshots of the updates
-// durable and returns then. Each update is saved whole or not at all. An
-// update that only moves the commit index is kept in memory and reaches the
-// disk with a later record: losing it is harmless, as Raft learns the index
-// again, from a leader that the shard's members elect. So what says who they are is
-// durable as a committed entry: a replica that was removed would be counted on
-// otherwise. Implements raftio.ILogDB; callers are Dragonboat's step workers, one
-// at a time for each replica. An error is final.
+// SaveRaftState makes the state, entries and installed snapshots of the updates durable before it
+// returns. Each update is saved atomically.
+//
+// An update that only advances the commit index stays in memory and reaches the disk with a later
+// record. Losing it is harmless, because Raft learns the index again from a leader elected by the
+// shard's members. The commit of a membership change is therefore made durable immediately:
+// otherwise a restarted replica could depend on a member that was removed.
+//
+// Implements raftio.ILogDB. The callers are Dragonboat's step workers, one at a time per replica.
+// Any error is final.
 func (s *LogStore) SaveRaftState(updates []pb.Update, _ uint64) error {
 	if err := s.usable(); err != nil {
 		return err
@@ -135,8 +137,8 @@ func (s *LogStore) SaveRaftState(updates []pb.Update, _ uint64) error {
 	return s.submit(r)
 }
 
-// saveCommit takes over a state that differs from the known one at most in its
-// commit index; otherwise it returns false.
+// saveCommit applies a state in memory if it differs from the known one only in its commit index
+// and commits no membership change. Otherwise it returns false.
 func (s *LogStore) saveCommit(u *pb.Update) bool {
 	rep := s.find(u.ShardID, u.ReplicaID)
 	if rep == nil {
@@ -186,8 +188,8 @@ func (s *LogStore) encodeUpdate(r *request, u *pb.Update) error {
 	return r.addUpdate(rep, state, snapshot, entries)
 }
 
-// SaveSnapshots makes snapshot records durable; an older one than the known is
-// ignored, entries stay. Implements raftio.ILogDB.
+// SaveSnapshots makes snapshot records durable. It ignores a record that is not newer than the
+// known one, and leaves entries unchanged. Implements raftio.ILogDB.
 func (s *LogStore) SaveSnapshots(updates []pb.Update) error {
 	if err := s.usable(); err != nil {
 		return err
@@ -224,10 +226,10 @@ func (s *LogStore) GetSnapshot(shardID, replicaID uint64) (pb.Snapshot, error) {
 	return decodeSnapshot(rep.snapshot)
 }
 
-// ReadRaftState returns the saved state and the range of entries that follow
-// lastIndex without a hole; raftio.ErrNoSavedLog if no state was ever saved.
-// A commit index is not always synced, a snapshot record is, and what it covers
-// is committed: Raft refuses a state that is behind its snapshot. Implements
+// ReadRaftState returns the saved state and the contiguous range of entries after lastIndex, or
+// raftio.ErrNoSavedLog if no state was ever saved. The commit index is raised to the snapshot
+// index: a snapshot record is always synced and covers only committed entries, while the commit
+// index may not be synced, and Raft rejects a state that is behind its snapshot. Implements
 // raftio.ILogDB.
 func (s *LogStore) ReadRaftState(shardID, replicaID, lastIndex uint64) (raftio.RaftState, error) {
 	rep := s.find(shardID, replicaID)
@@ -292,8 +294,8 @@ func (s *LogStore) ListNodeInfo() ([]raftio.NodeInfo, error) {
 	return infos, nil
 }
 
-// RemoveNodeData forgets everything about one replica, durably. The replica
-// must not run. Implements raftio.ILogDB.
+// RemoveNodeData durably removes all data of one replica, which must be stopped. Implements
+// raftio.ILogDB.
 func (s *LogStore) RemoveNodeData(shardID, replicaID uint64) error {
 	if err := s.usable(); err != nil {
 		return err
@@ -311,9 +313,9 @@ func (s *LogStore) RemoveNodeData(shardID, replicaID uint64) error {
 	return nil
 }
 
-// ImportSnapshot makes the replica begin anew from the snapshot: a joining
-// bootstrap record, a state committed up to the snapshot and no entries. The
-// replica must not run. Implements raftio.ILogDB; callers are offline tools.
+// ImportSnapshot resets a replica to the snapshot: a bootstrap record for joining, a state
+// committed up to the snapshot, and no entries. The replica must be stopped. Implements
+// raftio.ILogDB; the callers are offline tools.
 func (s *LogStore) ImportSnapshot(snapshot pb.Snapshot, replicaID uint64) error {
 	if err := s.usable(); err != nil {
 		return err
@@ -357,8 +359,7 @@ func (s *LogStore) SnapshotIndex(shardID, replicaID uint64) uint64 {
 	return rep.snapshotIndex
 }
 
-// usable returns the reason why nothing can be saved any more. After a failure
-// it waits until OnFatal has returned.
+// usable returns the store's failure, if any. It first waits until OnFatal has returned.
 func (s *LogStore) usable() error {
 	if s.fail.get() != nil {
 		return s.fail.wait()
@@ -373,7 +374,7 @@ func (s *LogStore) request() *request {
 	return newRequest()
 }
 
-// maxPooledBuffer bounds what an idle request keeps of its buffer.
+// maxPooledBuffer is the largest buffer that a pooled request retains.
 const maxPooledBuffer = 4 << 20
 
 func (s *LogStore) recycleRequest(r *request) {
@@ -384,11 +385,11 @@ func (s *LogStore) recycleRequest(r *request) {
 	s.requests.Put(r)
 }
 
-// submit writes r and waits; r is recycled. An empty request returns at once.
+// submit writes r, waits until it is durable and recycles it. An empty request returns immediately.
 func (s *LogStore) submit(r *request) error {
 	if len(r.recs) > 0 {
 		if err := s.writer.submit(r); err != nil {
-			return err // the writer may still hold r: leave it to the collector
+			return err // the writer may still hold r: do not recycle it
 		}
 	}
 	s.recycleRequest(r)

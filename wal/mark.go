@@ -7,18 +7,18 @@ import (
 	"chronik/wal/vfs"
 )
 
-// Mark tells which log a directory holds and how far that has come. Whoever keeps the
-// mark beside the log can tell later if it still is that log, and not an older copy.
+// Mark identifies the log in a directory and its progress. A caller that stores the mark elsewhere
+// can later detect that the log was replaced by a different log or an older copy.
 type Mark struct {
-	Store uint64 `json:"store"` // drawn when the log was made, 0 for no log
+	Store uint64 `json:"store"` // random id chosen when the log was created; 0 if there is no log
 	File  uint64 `json:"file"`  // sequence of the newest file; each start begins a higher one
 }
 
-// Mark returns the mark of the log as this process began it.
+// Mark returns the log's mark as of Open.
 func (s *LogStore) Mark() Mark { return s.mark }
 
-// ReadMark returns the mark of the log in a directory that nobody has open, and changes
-// nothing there. It is zero if there is no log. Errors are those of [Open].
+// ReadMark returns the mark of a log that is not open, without modifying the directory. The mark is
+// zero if there is no log. The errors are those of [Open].
 func ReadMark(fsys vfs.FS, dir string) (Mark, error) {
 	r := &recovery{s: &LogStore{opts: Options{FS: fsys, Dir: dir}}}
 	if err := r.loadFiles(); errors.Is(err, fs.ErrNotExist) {

@@ -21,7 +21,7 @@ type metrics struct {
 	diskState    prometheus.Gauge
 	collectors   []prometheus.Collector
 
-	syncs     atomic.Uint64 // the same as in syncSeconds, to be read here
+	syncs     atomic.Uint64 // duplicates syncSeconds, for Stats
 	syncNanos atomic.Int64
 }
 
@@ -98,7 +98,7 @@ func gauge(name, help string) prometheus.Gauge {
 	return prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "chronik", Subsystem: "wal", Name: name, Help: help})
 }
 
-// Stats is a look at the log.
+// Stats describes the current state of the log.
 type Stats struct {
 	Files      int    // files that hold records
 	FileBytes  int64  // their sizes together
@@ -109,8 +109,8 @@ type Stats struct {
 	CacheBytes int64  // entries kept in memory
 	Disk       DiskState
 	Syncs      uint64        // since the log was opened
-	SyncTime   time.Duration // that they took together
-	Writing    time.Duration // how long the write or fsync under way has lasted, 0 for none
+	SyncTime   time.Duration // total duration of those syncs
+	Writing    time.Duration // duration of the write or fsync in progress; 0 if there is none
 }
 
 // Stats returns current numbers; it does not touch the disk.

@@ -6,12 +6,11 @@ import (
 	"time"
 )
 
-// DiskState tells if there is room for more records.
+// DiskState indicates whether the disk has space for more records.
 type DiskState int32
 
-// The states of the disk. Proposals should be refused while it is nearly full: what the
-// log takes then comes out of the files that it has prepared, and once they are used up
-// every call waits for room.
+// Disk states. Callers should reject proposals while the disk is nearly full: writes then consume
+// the prepared files, and once those are used up every call blocks until space is freed.
 const (
 	DiskOK DiskState = iota
 	DiskNearlyFull
@@ -25,12 +24,12 @@ func (d DiskState) String() string {
 	return "ok"
 }
 
-// monitor watches the disk: how full it is, and whether it answers. The two
-// have goroutines of their own, since looking at a hung disk may hang.
+// monitor watches the disk's free space and responsiveness. Each check has its own goroutine,
+// because querying a hung disk may hang.
 type monitor struct {
 	s       *LogStore
 	state   atomic.Int32 // DiskState
-	unknown atomic.Bool  // the disk did not tell its free space
+	unknown atomic.Bool  // the last query of free space failed
 	kick    chan struct{}
 	stop    chan struct{}
 	once    sync.Once
@@ -52,14 +51,14 @@ func (m *monitor) close() {
 	m.wg.Wait()
 }
 
-// watchdog fails the store when a write or an fsync takes longer than FsyncLimit, or
-// anything else on the disk for which the writer waits.
+// watchdog fails the store when a write, an fsync or another disk operation that the writer waits
+// for takes longer than FsyncLimit.
 func (m *monitor) watchdog() {
 	defer m.wg.Done()
 	limit := m.s.opts.FsyncLimit
 	interval := max(limit/8, time.Millisecond)
 	groups := m.s.writer.groups[:]
-	patience := [len(m.s.writer.groups) + 1]ioTimer{} // the last one is for the next file
+	patience := [len(m.s.writer.groups) + 1]ioTimer{} // the last one times file preparation
 	for i := range patience {
 		patience[i].limit, patience[i].most = limit, 2*interval
 	}
@@ -83,18 +82,18 @@ func (m *monitor) watchdog() {
 	}
 }
 
-// ioTimer measures how long one write lasts, in time that the watchdog saw
-// pass: a process that was stopped, or a machine that slept, did not wait for
-// its disk.
+// ioTimer measures the duration of one disk operation, counting only time that the watchdog
+// observed. Time during which the process was stopped or the machine was suspended is not blamed on
+// the disk.
 type ioTimer struct {
-	limit, most time.Duration // most is what counts between two looks
-	last        time.Duration // of the last look
-	began       int64         // the write seen then, 0 for none
+	limit, most time.Duration // most caps the time counted between two checks
+	last        time.Duration // time of the last check
+	began       int64         // the operation seen at that check; 0 for none
 	waited      time.Duration
 }
 
-// over tells if the write that began then has lasted too long; 0 stands for no
-// write.
+// over reports whether the operation identified by began has exceeded the limit. 0 means that no
+// operation is in progress.
 func (p *ioTimer) over(now time.Duration, began int64) bool {
 	passed := min(now-p.last, p.most)
 	p.last = now
@@ -121,7 +120,7 @@ func (m *monitor) watchSpace() {
 	}
 }
 
-// checkSoon does not wait for the next look.
+// checkSoon requests a check of the free space before the next tick.
 func (m *monitor) checkSoon() {
 	select {
 	case m.kick <- struct{}{}:
@@ -129,14 +128,15 @@ func (m *monitor) checkSoon() {
 	}
 }
 
-// adaptToFileSystem takes into account what the file system promises less than others do.
+// adaptToFileSystem adjusts the store to copy-on-write and remote file systems, which give weaker
+// guarantees.
 func (s *LogStore) adaptToFileSystem() {
 	usage, err := s.opts.FS.DiskUsage(s.opts.Dir)
 	if err != nil {
-		return // look says so
+		return // checkSpace logs it
 	}
 	if usage.CopyOnWrite {
-		// The room that prepared files hold elsewhere has to be free here.
+		// Prepared files reserve no space on this file system, so that much more must be free.
 		s.opts.ReserveBytes += uint64(s.opts.SpareFiles) * uint64(s.opts.FileBytes)
 		s.spares.copyOnWrite = true
 	}
@@ -147,9 +147,10 @@ func (s *LogStore) adaptToFileSystem() {
 	}
 }
 
-// checkSpace compares the free space with the reserve. The way back to OK needs a quarter more
-// than the way to nearly full. Whatever the free space, a disk that has no room for the
-// next file is full; and only that tells it if the file system does not know its size.
+// checkSpace compares the free space with the reserve. Returning to DiskOK requires 5/4 of the
+// reserve. Regardless of the free space, the disk counts as nearly full if the next file could not
+// be prepared for lack of space; on a file system that does not report its size, that is the only
+// signal.
 func (m *monitor) checkSpace() {
 	s := m.s
 	usage, err := s.opts.FS.DiskUsage(s.opts.Dir)
@@ -179,6 +180,6 @@ func (m *monitor) checkSpace() {
 	}
 }
 
-// DiskState tells if the disk is nearly full. It is checked every
-// DiskCheckInterval; it does not touch the disk.
+// DiskState returns the result of the last check, which runs every DiskCheckInterval. It does not
+// touch the disk.
 func (s *LogStore) DiskState() DiskState { return DiskState(s.monitor.state.Load()) }

@@ -17,12 +17,12 @@ import (
 // copyChunkBytes bounds the memory for copying an unclean tail.
 const copyChunkBytes = 1 << 20
 
-// Open opens the log in Options.Dir, creates it if needed, and recovers what
-// was durable. It returns after everything it will report was synced again and
-// a fresh file was begun; nothing is appended to a file of an earlier run.
+// Open opens or creates the log in Options.Dir and recovers its durable contents. Before it
+// returns, it syncs everything that it will report and starts a new file; it never appends to a
+// file written by an earlier process.
 //
-// Errors: vfs.ErrLocked if somebody else has it open, *VersionError for a
-// newer format, *CorruptionError if bytes that were durable are damaged.
+// Errors: vfs.ErrLocked if the log is already open, *VersionError for a newer format,
+// *CorruptionError if previously durable bytes are corrupt.
 func Open(opts Options) (*LogStore, error) {
 	opts.EnsureDefaults()
 	if err := opts.Validate(); err != nil {
@@ -80,7 +80,7 @@ func (s *LogStore) open() error {
 		return fmt.Errorf("register metrics: %w", err)
 	}
 	for _, rep := range s.replicas {
-		rep.change = rep.log.last() // what the entries are is not known here
+		rep.change = rep.log.last() // entry types are unknown: any may change membership
 	}
 	s.spares.old, s.spares.noWait = r.leftovers(), false
 	go s.spares.run()
@@ -107,15 +107,14 @@ func (r *recovery) run() error {
 		return err
 	}
 	if r.tail.clean {
-		return nil // nothing was begun after an orderly end
+		return nil // no file was started after a clean shutdown
 	}
 	return r.checkSpare()
 }
 
-// begin starts a fresh file: the unsynced tail of the old one and the base
-// records first, durably, and only then the file-start record that makes the
-// new file count and cuts the old one. A crash before leaves the old file as
-// it was.
+// begin starts a new file. It first makes the old file's unsynced tail and the base records durable
+// in the new file. Only then does it write the file-start record, which makes the new file valid
+// and truncates the old one. A crash before that leaves the old file unchanged.
 func (r *recovery) begin() error {
 	s, w := r.s, r.s.writer
 	first, err := r.firstFile()
@@ -169,8 +168,8 @@ func (r *recovery) begin() error {
 	return nil
 }
 
-// firstFile returns the file to begin: a new one, or one that an earlier run had prepared or
-// released if the disk has no room for it. Who could not start on a full disk could not
+// firstFile returns the file to start with. If the disk has no space for a new one, it reuses a
+// file that an earlier process prepared or released: a node that cannot start on a full disk cannot
 // delete anything from it either.
 func (r *recovery) firstFile() (*preparedFile, error) {
 	p := r.s.spares
@@ -195,8 +194,7 @@ func (r *recovery) firstFile() (*preparedFile, error) {
 	return f, err
 }
 
-// unused returns the index of the largest file that has all its space and does not count,
-// or -1.
+// unused returns the index of the largest fully allocated file that is not in the chain, or -1.
 func (r *recovery) unused() int {
 	best := -1
 	for i, f := range r.files {
@@ -208,9 +206,8 @@ func (r *recovery) unused() int {
 	return best
 }
 
-// copyTail copies the records that are intact but not known to be synced, and
-// applies them with their new place. Base and control records are left out:
-// the new file has its own.
+// copyTail copies the records that are intact but not known to be synced, and applies them at their
+// new positions. It skips base and control records: the new file has its own.
 func (r *recovery) copyTail(to vfs.File) error {
 	if len(r.chain) == 0 || r.tail.synced >= r.tail.last {
 		return nil
@@ -242,7 +239,7 @@ func (r *recovery) copyTail(to vfs.File) error {
 	})
 }
 
-// copyRecord repeats a record of an older file at the writer's position.
+// copyRecord copies a record of an older file to the writer's position.
 func (w *writer) copyRecord(from, to vfs.File, rec *scanned) error {
 	if w.off+rec.size > math.MaxUint32 {
 		return fmt.Errorf("copy tail of %d bytes: %w", w.off, ErrTooLarge)

@@ -15,8 +15,8 @@ import (
 const (
 	minFileBytes = 16 << 10
 	maxFileBytes = 1 << 30
-	// MaxRecordBytes bounds one Raft update on disk. Raft hands over at most
-	// 64 MiB at a time, plus one oversize entry.
+	// MaxRecordBytes bounds one Raft update on disk. Raft passes at most 64 MiB at a time, plus one
+	// oversize entry.
 	MaxRecordBytes = 1 << 30
 )
 
@@ -24,39 +24,36 @@ const (
 type Options struct {
 	// FS is the file system. Default: vfs.OS().
 	FS vfs.FS
-	// Dir is the directory of the log; it is created. Required. Nothing else
-	// may live in it.
+	// Dir is the log's directory; Open creates it. Required. It must contain nothing else.
 	Dir string
 	// FileBytes is the size of one log file. Default 64 MiB, 16 KiB to 1 GiB.
 	FileBytes int64
-	// FirstFileBytes is the size of the file that Open writes to at once, and of one for
-	// which the log waits on a full disk. Each further one is four times larger until
-	// FileBytes is reached. Default 1 MiB, so that a fresh node opens in
-	// milliseconds.
+	// FirstFileBytes is the size of the file that Open creates, and of a file that the log is
+	// waiting for on a full disk. Each further file is four times larger, up to FileBytes. Default
+	// 1 MiB, so that a new node opens in milliseconds.
 	FirstFileBytes int64
-	// SpareFiles is how many files are kept prepared ahead of the one in use:
-	// they hide the cost of preparing and are the reserve that lets proposals
-	// already under way be written when the disk is full. Default 2.
+	// SpareFiles is the number of files prepared ahead of the active one. They hide the cost of
+	// preparation, and they let in-flight proposals be written when the disk is full. Default 2.
 	SpareFiles int
-	// PrewriteBytesPerSecond paces the writing of zeros into new files so that
-	// the log's own fsync does not wait behind it (R15). A disk that turns out to
-	// be faster gets up to half of what it can do. Default 64 MiB.
+	// PrewriteBytesPerSecond limits the rate at which new files are zero-filled, so that this does
+	// not delay the log's fsyncs (R15). If half of the measured disk throughput is higher, that
+	// rate is used. Default 64 MiB.
 	PrewriteBytesPerSecond int64
 	// CacheBytes bounds the commands of recent entries that are kept in memory
 	// by reference. Default 32 MiB.
 	CacheBytes int64
-	// PressureBytes is the total size of files in use above which OnPressure
-	// is called. Released files wait for their next use up to the same size, unless
-	// the disk is nearly full. Default 8 times FileBytes.
+	// PressureBytes is the total size of files in use above which OnPressure is called. Released
+	// files are retained for reuse up to the same size, unless the disk is nearly full. Default 8
+	// times FileBytes.
 	PressureBytes int64
-	// ReserveBytes is the free disk space below which the disk counts as
-	// nearly full; it is in order again above 5/4 of it. Default 4 times
-	// FileBytes. Where prepared files hold no room, theirs is added.
+	// ReserveBytes is the free disk space below which the disk counts as nearly full, until 5/4 of
+	// it is free again. Default 4 times FileBytes. On copy-on-write file systems the size of the
+	// spare files is added.
 	ReserveBytes uint64
 	// FsyncLimit is the longest that one write with its fsync may take before
 	// the disk counts as hung. Default 10 s.
 	FsyncLimit time.Duration
-	// DiskCheckInterval is the time between looks at the free space. Default 1 s.
+	// DiskCheckInterval is the time between checks of the free space. Default 1 s.
 	DiskCheckInterval time.Duration
 	// MaxOpenFiles bounds the descriptors held open for reading. Default 16.
 	MaxOpenFiles int
@@ -65,29 +62,27 @@ type Options struct {
 	Logger zerolog.Logger
 	// Registerer receives the metrics; nil means none.
 	Registerer prometheus.Registerer
-	// Events are told what happened, each from a goroutine that holds no lock.
+	// Events are called from goroutines that hold no lock.
 	Events
 }
 
 // Events are the callbacks of a LogStore; each may be nil.
 type Events struct {
-	// OnFatal is called once, with the first error of a write or fsync or with
-	// ErrDiskHung. Nothing is reported durable after it; calls that wait
-	// return the error after OnFatal has returned.
+	// OnFatal is called once, with the first error of a write or fsync or with ErrDiskHung. Nothing
+	// is reported durable afterwards. Blocked calls return the error after OnFatal has returned.
 	OnFatal func(error)
-	// OnPressure names a replica whose entries lie in the oldest file while
-	// more than PressureBytes are in use: it should checkpoint soon (R13).
+	// OnPressure is called for each replica with entries in the oldest file while more than
+	// PressureBytes are in use. The replica should checkpoint soon (R13).
 	OnPressure func(shardID, replicaID uint64)
-	// OnDiskFull is asked by Open to free some room when there is none for its file. It returns
-	// false if it cannot. Others may take what is freed at once, so Open does not wait.
+	// OnDiskFull is called by Open to free disk space when it cannot create its first file. It
+	// returns false if it cannot free any. Open retries immediately, because other processes may
+	// take the freed space.
 	OnDiskFull func() bool
 	// OnDiskState is called after each change of DiskState.
 	OnDiskState func(DiskState)
-	// OnCorruption is called when entries of a replica turn out to be damaged
-	// on disk while they are read, once for each replica. Raft hides that
-	// error or ends the process with a panic: an owner that ends the process in
-	// its own way must not return. All who read damaged entries of the replica
-	// wait for it.
+	// OnCorruption is called once per replica when a read finds corrupt entries. Raft either hides
+	// that error or panics, so an owner that wants to exit cleanly must not return from the
+	// callback. All readers of the replica's corrupt entries wait for it.
 	OnCorruption func(shardID, replicaID uint64, err error)
 }
 
@@ -108,7 +103,7 @@ func (o *Options) EnsureDefaults() {
 	o.MaxOpenFiles = cmp.Or(o.MaxOpenFiles, 16)
 }
 
-// Validate refuses values that cannot work. Call it after EnsureDefaults.
+// Validate rejects values that cannot work. Call it after EnsureDefaults.
 func (o *Options) Validate() error {
 	if o.Dir == "" {
 		return errors.New("wal: Dir is empty")

@@ -25,7 +25,7 @@ const (
 //	+----------+----------+---------+
 //
 // A file-start record links its file to the one before: records of prevSeq
-// above lsn prevEnd do not count (they were cut, or rewritten into this file).
+// above lsn prevEnd are ignored (they were truncated, or rewritten into this file).
 // oldest is the oldest file still needed, in file-start and release records.
 type control struct {
 	prevSeq uint64
@@ -54,7 +54,7 @@ func decodeControl(b []byte) (control, error) {
 //	| shard | replica | flags | snapLn | bootLn | zero | state 24B | removed | last | snapshot | bootstrap |
 //	+-------+---------+-------+--------+--------+------+-----------+---------+------+----------+-----------+
 //
-// state is term, vote, commit. removed is Raft's mark, last the index of the
+// state is term, vote, commit. removed is Raft's compaction mark, last the index of the
 // replica's last entry. Snapshot and bootstrap are Dragonboat's own encodings.
 type smallRecord struct {
 	shard, replica uint64

@@ -16,27 +16,25 @@ import (
 // Range limits of one disk read.
 const (
 	readRunBytes    = 1 << 20  // entries are read in runs of about this size
-	readGapBytes    = 4 << 10  // foreign bytes between two entries of a run
+	readGapBytes    = 4 << 10  // unrelated bytes allowed between two entries of a run
 	readWholeBytes  = 64 << 10 // runs from this size on are read in whole blocks
 	iterateCapBytes = 4 << 20  // what one IterateEntries call returns at most
 )
 
-// readTogether is how many runs are read at once: each takes a goroutine and, while
-// the disk is at it, a thread. Small entries between large ones of other shards are
-// a run each.
+// readTogether is the number of runs that are read concurrently. Each takes a goroutine and, during
+// the I/O, a thread. Small entries that lie between large entries of other shards form one run
+// each.
 const readTogether = 8
 
-// IterateEntries appends the entries [low, high) to ents and adds their sizes
-// to size, until size exceeds maxSize: the entry that does so is still
-// returned. One call returns little more than 4 MiB, since it runs on a step
-// worker; it then reports a size above maxSize, so that Raft takes the rest
-// with the next call. An unknown or released low returns ents as they are. A maxSize
-// of 0 asks for an entry's term only, as Raft does before each piece that it sends:
-// the entry may come without its command, which is not read for that.
-// Implements raftio.ILogDB.
+// IterateEntries appends the entries [low, high) to ents and adds their sizes to size, up to and
+// including the entry that takes size above maxSize. Because it runs on a step worker, one call
+// returns little more than 4 MiB; it then reports a size above maxSize, so that Raft fetches the
+// rest with the next call. If low is unknown or released, ents is returned unchanged. A maxSize of
+// 0 requests only an entry's term, as Raft does before each send: the command is not read and may
+// be missing. Implements raftio.ILogDB.
 //
-// Damage is returned as *CorruptionError and told to Options.OnCorruption:
-// while replicating, Raft takes any error for "compacted".
+// Corruption is returned as *CorruptionError and also reported to Options.OnCorruption, because
+// during replication Raft treats any error as "compacted".
 func (s *LogStore) IterateEntries(ents []pb.Entry, size, shardID, replicaID, low, high, maxSize uint64) ([]pb.Entry, uint64, error) {
 	rep := s.find(shardID, replicaID)
 	if rep == nil {
@@ -108,11 +106,10 @@ func (s *LogStore) headerOf(r *run) (e pb.Entry, err error) {
 	return e, nil
 }
 
-// ReadEntries calls fn for the entries [low, high) in order and stops at its
-// first error. Other than IterateEntries it also reads entries that Raft has
-// marked as removed but that are still retained for a checkpoint; state
-// machines replay with it. Entries may be kept. ErrNotRetained means that a
-// part of the range is not in the log; fn may have been called by then.
+// ReadEntries calls fn for the entries [low, high) in order and stops at fn's first error. Unlike
+// IterateEntries, it also reads entries that Raft has marked as removed but that no checkpoint
+// covers yet; state machines use it for replay. fn may retain the entries. ErrNotRetained means
+// that part of the range is not in the log; fn may already have been called.
 func (s *LogStore) ReadEntries(shardID, replicaID, low, high uint64, fn func(pb.Entry) error) error {
 	if low >= high {
 		return nil
@@ -139,8 +136,8 @@ func (s *LogStore) ReadEntries(shardID, replicaID, low, high uint64, fn func(pb.
 	return nil
 }
 
-// read calls fn for the entries [low, high) as far as they are there without a
-// hole, until fn returns false. It reads about maxBytes of them ahead of fn.
+// read calls fn for the entries from low up to high or the first missing entry, until fn returns
+// false. It reads about maxBytes ahead of fn.
 func (s *LogStore) read(rep *replica, low, high, maxBytes uint64, fn func(pb.Entry) bool) error {
 	for low < high {
 		runs := s.nextRuns(rep, low, high, int64(min(maxBytes, iterateCapBytes)))
@@ -180,8 +177,8 @@ func (r *run) bytes() int64 {
 	return int64(last.off) + int64(last.size) - int64(r.positions[0].off)
 }
 
-// nextRuns returns what comes at low: cached entries, or runs of files that
-// together are about as long as maxBytes, readTogether of them at most.
+// nextRuns returns the runs that start at low: cached entries, or at most readTogether file runs
+// that total about maxBytes.
 func (s *LogStore) nextRuns(rep *replica, low, high uint64, maxBytes int64) (runs []run) {
 	for n := int64(0); low < high && n <= maxBytes && len(runs) < readTogether; {
 		r := s.nextRun(rep, low, high, min(maxBytes-n, readRunBytes))
@@ -198,8 +195,8 @@ func (s *LogStore) nextRuns(rep *replica, low, high uint64, maxBytes int64) (run
 	return runs
 }
 
-// load reads the runs of files side by side: entries of several shards lie in turn
-// in a file, and the disk had better not wait between two pieces.
+// load reads the file runs concurrently. Entries of several shards are interleaved in a file, and
+// sequential reads would leave the disk idle between runs.
 func (s *LogStore) load(runs []run) {
 	var wg sync.WaitGroup
 	for i := range runs[1:] {
@@ -209,9 +206,9 @@ func (s *LogStore) load(runs []run) {
 	wg.Wait()
 }
 
-// nextRun returns what comes at low. Copies are taken and the file is pinned
-// under the replica's lock, so that neither changes while it is read. A run from a
-// file has one entry, or several that take at most maxBytes.
+// nextRun returns the run that starts at low. It copies the positions and pins the file under the
+// replica's lock, so that neither changes during the read. A file run has one entry, or several
+// that span at most maxBytes.
 func (s *LogStore) nextRun(rep *replica, low, high uint64, maxBytes int64) run {
 	rep.mu.RLock()
 	defer rep.mu.RUnlock()
@@ -243,9 +240,9 @@ func (s *LogStore) nextRun(rep *replica, low, high uint64, maxBytes int64) run {
 	return run{file: file, first: low, positions: append([]position(nil), all[:n]...)}
 }
 
-// readRun reads and verifies the entries of a run and unpins its file. The buffer is
-// never used again: commands alias it. A long one holds whole blocks, so that the
-// read can go past the cache.
+// readRun reads and verifies the entries of a run and unpins its file. The buffer is never reused,
+// because commands alias it. A large buffer covers whole blocks, so that the read can bypass the
+// page cache.
 func (s *LogStore) readRun(r *run) error {
 	if r.file == nil {
 		return r.err
@@ -302,8 +299,8 @@ func decodeEntry(b []byte) (pb.Entry, error) {
 	return e, nil
 }
 
-// reportDamage tells the owner once for each replica, and returns when the
-// owner has been told: the error may make Dragonboat panic.
+// reportDamage reports corruption to the owner once per replica. It returns only after OnCorruption
+// has returned, because the error may make Dragonboat panic.
 func (s *LogStore) reportDamage(rep *replica, err error) {
 	if _, ok := errors.AsType[*CorruptionError](err); !ok {
 		return
@@ -339,7 +336,7 @@ func readFull(f vfs.File, b []byte, off int64) error {
 	return err
 }
 
-// damageOr turns an early end of file into damage and leaves other errors.
+// damageOr converts an unexpected end of file into a CorruptionError and wraps other errors.
 func damageOr(path string, off int64, err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return &CorruptionError{Path: path, Offset: off, Err: err}

@@ -22,22 +22,21 @@ type foundFile struct {
 	lsn    uint64 // of the file-start record
 }
 
-// recovery finds out what the directory holds. Its result is the replicas in
-// the store's table, the files that stay, and what the first new file must
-// repeat. FORMAT.md describes the algorithm.
+// recovery reads the log's directory. It fills the store's replica table and determines which files
+// stay and which records the first new file must repeat. FORMAT.md describes the algorithm.
 type recovery struct {
 	s       *LogStore
 	files   []*foundFile // by sequence
-	chain   []*foundFile // files that count, oldest first; the last is the tail
-	live    []*walFile   // of the chain, what stays in use
-	missing uint64       // sequence at which the chain broke off; 0: nowhere
-	oldest  uint64       // newest word on the oldest file still needed
+	chain   []*foundFile // linked files, oldest first; the last is the tail
+	live    []*walFile   // files of the chain that stay in use
+	missing uint64       // sequence at which the chain is broken; 0 if it is not
+	oldest  uint64       // oldest file still needed, as last recorded
 	tail    tailScan
 	link    control // how the next file links to the chain
 }
 
-// loadFiles reads names and headers. Files that are neither intact nor
-// possibly needed are told apart later.
+// loadFiles reads file names and headers. findChain decides later whether an invalid header
+// matters.
 func (r *recovery) loadFiles() error {
 	fs, dir := r.s.opts.FS, r.s.opts.Dir
 	names, err := fs.List(dir)
@@ -164,14 +163,13 @@ func (r *recovery) findChain() error {
 	return nil
 }
 
-// checkBroken refuses a file with a damaged header that may hold records. A
-// header is written within one sector, so a crash leaves it old, empty or
-// complete, never damaged.
+// checkBroken rejects a file that has a corrupt header and may contain records. A header is written
+// within one sector, so a crash leaves it old, empty or complete, but never corrupt.
 func (r *recovery) checkBroken(f *foundFile) error {
 	damage := &CorruptionError{Path: f.path, Err: errBadFile}
 	if r.s.storeID == 0 {
 		if f.broken {
-			return damage // without any intact file there is no way to tell
+			return damage // without an intact file, the checksum seed is unknown
 		}
 		return nil
 	}
@@ -188,8 +186,8 @@ func (r *recovery) checkBroken(f *foundFile) error {
 	})
 }
 
-// syncTail makes the newest files durable before anything they say is
-// believed: what a read returns may exist in the page cache only (R12).
+// syncTail makes the newest files durable before their contents are trusted: a read may return data
+// that exists only in the page cache (R12).
 func (r *recovery) syncTail() error {
 	for _, f := range r.chain[max(0, len(r.chain)-2):] {
 		h, err := r.s.opts.FS.OpenReadWrite(f.path)
@@ -234,8 +232,8 @@ func (r *recovery) load() error {
 	return nil
 }
 
-// loadSealed applies the records of a file up to lsn end. All of them were
-// synced before the next file was begun: any damage is corruption.
+// loadSealed applies the records of a file up to lsn end. All of them were synced before the next
+// file was started, so any invalid record is corruption.
 func (r *recovery) loadSealed(f *foundFile, end uint64) error {
 	return r.withScanner(f, func(sc *scanner) error {
 		var rec scanned
@@ -268,7 +266,7 @@ func (r *recovery) next(sc *scanner, off int64, expected uint64, rec *scanned) e
 	return nil
 }
 
-// apply takes over one record. Entries lie in the given file, shifted by delta
+// apply applies one record to the replica table. Its entries are in the given file, delta bytes
 // from where the scanner found them.
 func (r *recovery) apply(path string, rec *scanned, file uint32, delta int64) error {
 	switch rec.kind {
@@ -326,8 +324,7 @@ func (r *recovery) walFile(f *foundFile) *walFile {
 	}
 }
 
-// leftovers are the files that do not count: prepared ahead, released, or
-// replaced.
+// leftovers returns the files that are not in use: spare, released or replaced.
 func (r *recovery) leftovers() []*walFile {
 	var out []*walFile
 	for _, f := range r.files {

@@ -4,12 +4,11 @@ import (
 	"sync"
 )
 
-// releaser gives files back: one goroutine that looks, whenever something was
-// marked as removable, which of the oldest files nobody needs.
+// releaser releases log files. Whenever entries become removable, its goroutine checks which of the
+// oldest files are no longer needed.
 //
-// Files go strictly from the oldest on. Hence whatever the remaining files
-// say (truncations, forgotten replicas) can never refer to an event that is
-// gone, and recovery needs no list of files.
+// Files are released strictly oldest first. A truncation or forget record is therefore never
+// released before the records that it cancels, and recovery needs no list of files.
 type releaser struct {
 	s *LogStore
 
@@ -27,7 +26,7 @@ func newReleaser(s *LogStore) *releaser {
 	return r
 }
 
-// signal asks for a look; it does not wait.
+// signal requests a pass without waiting for it.
 func (r *releaser) signal() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -35,7 +34,7 @@ func (r *releaser) signal() {
 	r.cond.Signal()
 }
 
-// request asks for a look; the channel is closed after it.
+// request requests a pass and returns a channel that is closed when the pass is done.
 func (r *releaser) request() <-chan struct{} {
 	ch := make(chan struct{})
 	r.mu.Lock()
@@ -57,7 +56,7 @@ func (r *releaser) close() {
 	r.mu.Unlock()
 	select {
 	case <-r.done:
-	case <-r.s.fail.reported: // it may wait for a writer that hangs
+	case <-r.s.fail.reported: // it may be waiting for a hung writer
 	}
 }
 
@@ -83,14 +82,14 @@ func (r *releaser) run() {
 	}
 }
 
-// pass releases what can go, then asks the owners of what cannot.
+// pass releases the files that are no longer needed, then calls pressure for the rest.
 func (r *releaser) pass() {
 	s := r.s
 	needed := s.oldestNeeded()
 	oldest, n := s.files.oldestAfterRelease(needed)
 	if n > 0 {
-		// The record is durable, and with it the base records in its file or
-		// an earlier one, before anything happens to the released files.
+		// The release record must be durable before the released files are touched. The base
+		// records in its file or an earlier one are then durable too.
 		req := newRequest()
 		req.addControl(kindRelease, control{oldest: oldest})
 		if s.writer.submit(req) != nil {
@@ -104,7 +103,7 @@ func (r *releaser) pass() {
 	r.pressure()
 }
 
-// pressure names the replicas with entries in the oldest file if too much is
+// pressure calls OnPressure for the replicas with entries in the oldest file if too much is
 // retained.
 func (r *releaser) pressure() {
 	s := r.s
@@ -122,8 +121,8 @@ func (r *releaser) pressure() {
 	}
 }
 
-// oldestNeeded returns the sequence of the oldest file that holds an entry
-// somebody needs, or the newest file's.
+// oldestNeeded returns the sequence of the oldest file with an entry that is still needed, or that
+// of the newest file.
 func (s *LogStore) oldestNeeded() uint64 {
 	s.files.mu.Lock()
 	needed := s.files.live[len(s.files.live)-1].seq
@@ -170,17 +169,17 @@ func (s *LogStore) RemovedTo(shardID, replicaID uint64) uint64 {
 	return rep.removed
 }
 
-// CompactEntriesTo starts to give back files and returns a channel that is
-// closed when that is done. Implements raftio.ILogDB.
+// CompactEntriesTo starts releasing files and returns a channel that is closed when that is done.
+// Implements raftio.ILogDB.
 func (s *LogStore) CompactEntriesTo(_, _, _ uint64) (<-chan struct{}, error) {
 	return s.releaser.request(), nil
 }
 
-// SetCheckpoint tells that the replica's state machine needs no entry up to
-// index any more: its checkpoint is durable (R11). Physical release goes up to
-// the smaller of this and Raft's mark. Until it is called for a replica (again
-// after each Open) nothing of that replica is released; math.MaxUint64 says
-// that it has no checkpoints and Raft's mark alone counts. It does not wait.
+// SetCheckpoint records that the replica's state machine has a durable checkpoint at index and no
+// longer needs the entries up to it (R11). Entries are released up to the smaller of this index and
+// Raft's compaction mark. After each Open, nothing of a replica is released until SetCheckpoint is
+// called for it. math.MaxUint64 means that the replica has no checkpoints and only Raft's mark
+// applies. It does not block.
 func (s *LogStore) SetCheckpoint(shardID, replicaID, index uint64) {
 	rep := s.ensure(shardID, replicaID)
 	rep.mu.Lock()

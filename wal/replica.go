@@ -8,19 +8,18 @@ import (
 	"chronik/wal/invariant"
 )
 
-// replica is what the store knows in memory about one Raft replica.
+// replica is the in-memory state of one Raft replica.
 //
-// Its state changes in two places: the writer goroutine publishes records in
-// the order of the log after they are durable, and saveCommit takes over a
-// commit index that needs no fsync. mu guards all fields below it.
+// The state changes in two places: the writer publishes records in log order once they are durable,
+// and saveCommit applies a commit index that needs no fsync. mu guards all fields below it.
 type replica struct {
 	shardID, replicaID uint64
 
 	mu            sync.RWMutex
 	state         pb.State // empty: none was ever saved
 	stateDirty    bool     // the commit index is newer than in the log
-	markDirty     bool     // so is removed
-	change        uint64   // last entry that may change who the shard's members are
+	markDirty     bool     // removed is newer than in the log
+	change        uint64   // last entry that may be a membership change
 	snapshot      []byte   // newest snapshot record, encoded; nil: none
 	snapshotIndex uint64
 	bootstrap     []byte // encoded; nil: none
@@ -39,8 +38,8 @@ func (r *replica) noteChange(index uint64) {
 	r.change = index
 }
 
-// position tells where an entry lies: its header begins at off in the file
-// with that sequence (low 32 bits), size counts header and command.
+// position locates an entry: its header starts at off in the file with that sequence (low 32 bits),
+// and size includes header and command.
 type position struct {
 	file uint32
 	off  uint32
@@ -57,7 +56,7 @@ type entryIndex struct {
 
 func (x *entryIndex) empty() bool { return len(x.pos) == 0 }
 
-// last is the index of the last entry, also if that entry is gone.
+// last returns the index of the last entry, even if that entry has been released.
 func (x *entryIndex) last() uint64 {
 	if x.empty() {
 		return x.emptyAt
@@ -107,7 +106,7 @@ func (x *entryIndex) trim(index uint64) {
 	n := index - x.first + 1
 	x.first += n
 	if n > uint64(len(x.pos))/2 {
-		x.pos = append([]position(nil), x.pos[n:]...) // gives the front's memory back
+		x.pos = append([]position(nil), x.pos[n:]...) // frees the memory of the trimmed positions
 		return
 	}
 	x.pos = x.pos[n:]
@@ -124,7 +123,7 @@ func (r *replica) releasable() uint64 {
 // release trims what is not needed any more. mu is held.
 func (r *replica) release() { r.log.trim(r.releasable()) }
 
-// baseRecord describes everything but the entries. mu is held.
+// baseRecord returns the replica's state, excluding its entries. mu is held.
 func (r *replica) baseRecord() (s smallRecord, ok bool) {
 	s = smallRecord{
 		shard: r.shardID, replica: r.replicaID,
@@ -143,8 +142,8 @@ func (r *replica) baseRecord() (s smallRecord, ok bool) {
 	return s, s.flags != 0 || s.removed != 0 || s.last != 0
 }
 
-// applyBase takes over a base record during recovery. It returns false if the
-// entries found before it do not end where the record says.
+// applyBase applies a base record during recovery. It returns false if the entries before it do not
+// end at the recorded index.
 func (r *replica) applyBase(s *smallRecord) bool {
 	r.applySmall(s)
 	r.removed = max(r.removed, s.removed)
@@ -155,8 +154,8 @@ func (r *replica) applyBase(s *smallRecord) bool {
 	return r.log.last() == s.last
 }
 
-// applySmall takes over state, snapshot record and bootstrap if present.
-// Slices are copied. mu is held.
+// applySmall applies the state, snapshot record and bootstrap record that s contains. Slices are
+// copied. mu is held.
 func (r *replica) applySmall(s *smallRecord) {
 	if s.flags&flagState != 0 {
 		r.state, r.stateDirty = s.state, false
@@ -171,13 +170,13 @@ func (r *replica) applySmall(s *smallRecord) {
 	}
 }
 
-// accepts tells whether entries from first on leave no gap. Entries right
-// behind the newest snapshot are always in order. mu is held.
+// accepts reports whether entries starting at first leave no gap. Entries directly after the newest
+// snapshot are always accepted. mu is held.
 func (r *replica) accepts(first uint64) bool {
 	return r.log.empty() || first <= r.log.last()+1 || first == r.snapshotIndex+1
 }
 
-// beginAppend drops what entries from first on replace. mu is held.
+// beginAppend drops the entries that an append starting at first replaces. mu is held.
 func (r *replica) beginAppend(first uint64) {
 	if r.log.empty() || first > r.log.last()+1 {
 		r.log.reset(first - 1)
@@ -187,8 +186,8 @@ func (r *replica) beginAppend(first uint64) {
 	r.cache.truncate(first)
 }
 
-// applyInstall takes over a snapshot received from the leader: it replaces
-// all entries, also a suffix above it. An older one is ignored. mu is held.
+// applyInstall applies a snapshot received from the leader. It replaces all entries, including
+// those above its index. An older snapshot is ignored. mu is held.
 func (r *replica) applyInstall(snapshot []byte) {
 	index := snapshotIndex(snapshot)
 	if index < r.snapshotIndex {
@@ -199,7 +198,7 @@ func (r *replica) applyInstall(snapshot []byte) {
 	r.cache.reset()
 }
 
-// applyImport begins the replica anew from an imported snapshot. mu is held.
+// applyImport resets the replica to an imported snapshot. mu is held.
 func (r *replica) applyImport(s *smallRecord) {
 	r.forget()
 	r.applySmall(s)

@@ -8,14 +8,13 @@ import (
 	pb "github.com/lni/dragonboat/v4/raftpb"
 )
 
-// inlineCommandBytes is the size up to which a command is copied behind its
-// header: a separate element of the write vector costs more than the copy.
+// inlineCommandBytes is the size up to which a command is copied after its header: a separate
+// element of the write vector costs more than the copy.
 const inlineCommandBytes = 256
 
-// request is what one caller wants written: a list of records, all durable
-// before done answers. The caller encodes; the writer only stamps the record
-// headers. Requests are reused; one that was abandoned (the store failed while
-// the writer still held it) is not.
+// request is a list of records from one caller. All are durable before done receives the result.
+// The caller encodes them; the writer only fills in the record headers. Requests are reused, unless
+// the store failed while the writer still held one.
 type request struct {
 	recs  []pendingRecord
 	buf   []byte   // everything but large commands
@@ -25,14 +24,14 @@ type request struct {
 	bytes int64    // space needed in the file
 	done  chan error
 
-	nextFile bool // the records begin a file
+	nextFile bool // start a new file before these records
 }
 
 // pendingRecord is one encoded record of a request.
 type pendingRecord struct {
 	kind    recordKind
 	rep     *replica
-	entries []pb.Entry  // of an update; aliases Raft's memory until done answers
+	entries []pb.Entry  // of an update; aliases Raft's memory until done receives
 	small   smallRecord // state, snapshot and bootstrap to publish
 	header  recordHeader
 	iovFrom int // the record is iov[iovFrom:iovTo]; its header is at the beginning

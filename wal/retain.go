@@ -2,15 +2,15 @@ package wal
 
 import "slices"
 
-// SnapshotRecord is what the log knows of a replica's newest snapshot.
+// SnapshotRecord describes a replica's newest snapshot.
 type SnapshotRecord struct {
 	Index uint64 // 0 if there is none
-	// StateIndex is the index of the last command that the state machine had
-	// applied at Index; what lies between is none of its business.
+	// StateIndex is the index of the last command that the state machine had applied at Index. The
+	// entries between the two are not commands.
 	StateIndex uint64
-	// Installed tells that the state came from another replica: entries up to
-	// Index are not in this log. Otherwise the record only says how far the
-	// local state was applied when Raft's log was cut.
+	// Installed is set if the state came from another replica; entries up to Index are then not in
+	// this log. Otherwise the record only marks how far the local state was applied when Raft's log
+	// was compacted.
 	Installed bool
 }
 
@@ -18,14 +18,13 @@ type SnapshotRecord struct {
 func (s *LogStore) Snapshot(shardID, replicaID uint64) SnapshotRecord {
 	ss, err := s.GetSnapshot(shardID, replicaID)
 	if err != nil {
-		return SnapshotRecord{} // what is in memory has been decoded before
+		return SnapshotRecord{} // the in-memory record has been decoded before
 	}
 	return SnapshotRecord{Index: ss.Index, StateIndex: ss.OnDiskIndex, Installed: ss.Index > 0 && !ss.Dummy && !ss.Witness}
 }
 
-// IndexBelow returns the highest index behind which the log of a replica has
-// at least that many bytes, 0 if all of it has less. It takes time in the
-// number of entries behind.
+// IndexBelow returns the highest index after which a replica's log has at least that many bytes, or
+// 0 if the whole log has fewer. Its cost is linear in the number of entries after that index.
 func (s *LogStore) IndexBelow(shardID, replicaID uint64, bytes int64) uint64 {
 	rep := s.find(shardID, replicaID)
 	if rep == nil {
@@ -41,8 +40,8 @@ func (s *LogStore) IndexBelow(shardID, replicaID uint64, bytes int64) uint64 {
 	return 0
 }
 
-// BytesBetween returns the bytes of a replica's entries beyond one index and up to
-// another that the log still has for Raft. It takes time in their number.
+// BytesBetween returns the size of a replica's entries in (after, upTo] that the log still holds
+// for Raft. Its cost is linear in their number.
 func (s *LogStore) BytesBetween(shardID, replicaID, after, upTo uint64) (bytes int64) {
 	rep := s.find(shardID, replicaID)
 	if rep == nil {

@@ -13,8 +13,8 @@ import (
 
 const (
 	scanBufferBytes = 256 << 10
-	// scanJumpBytes is what is read behind a command that was skipped: the next
-	// record's header, and often not much more of it.
+	// scanJumpBytes is the read size after a skipped command: enough for the next record's header,
+	// which is often most of what is needed from it.
 	scanJumpBytes = 4 << 10
 	// skipCommandBytes is the size from which a command in a file that is
 	// known to be synced is not read while scanning; it is verified when it is
@@ -64,7 +64,7 @@ func newScanner(f vfs.File, path string, storeID, seq uint64) (*scanner, error) 
 	return &scanner{f: f, path: path, size: size, seed: recordSeed(storeID, seq), seq: seq}, nil
 }
 
-// isDamage tells if err is about the bytes, not about reading them.
+// isDamage reports whether err indicates invalid bytes rather than an I/O error.
 func isDamage(err error) bool {
 	for _, e := range []error{errNoRecord, errBadHeader, errBadBody, errBadCommand, errBadEntry, errBadPayload} {
 		if errors.Is(err, e) {
@@ -118,8 +118,8 @@ func (s *scanner) header(off int64) (recordHeader, error) {
 	return h, nil
 }
 
-// record reads and verifies the record at off. Errors for which isDamage is
-// true tell that there is no intact record.
+// record reads and verifies the record at off. An error that satisfies isDamage means that there is
+// no intact record.
 func (s *scanner) record(off int64, rec *scanned) error {
 	h, err := s.header(off)
 	if err != nil {
@@ -197,8 +197,7 @@ func (s *scanner) update(off int64, rec *scanned) error {
 	return nil
 }
 
-// entry takes up the entry whose header is b and returns where the next one
-// begins.
+// entry adds the entry with header b to rec and returns the position of the next entry.
 func (s *scanner) entry(b []byte, off, end int64, rec *scanned) (int64, error) {
 	e, cmdLen, cmdCRC, err := decodeEntryHeader(b)
 	if err != nil {
@@ -257,12 +256,12 @@ func (s *scanner) start(rec *scanned) error {
 	return nil
 }
 
-// laterRecord looks behind a damaged place for a record header of this file
-// with an lsn above the one expected there, and returns the highest lsn that
-// any of them knows to be synced. 0 means that there is none.
+// laterRecord searches after an invalid position for record headers of this file with an lsn above
+// the expected one. It returns the highest synced lsn that any of them records, or 0 if there is
+// none.
 //
-// Content cannot be taken for one: a header that a client stored in a message
-// would have to carry this file's checksum seed and an lsn of the future.
+// Message content cannot be mistaken for a header: it would have to contain this file's checksum
+// seed and a future lsn.
 func (s *scanner) laterRecord(off int64, expected uint64) (synced uint64, err error) {
 	off = (off + recordAlign - 1) &^ (recordAlign - 1)
 	for ; off+recordHeaderBytes <= s.size; off += recordAlign {

@@ -26,26 +26,24 @@ type preparedFile struct {
 	handle   vfs.File
 }
 
-// spares keeps files prepared ahead of the writer. One goroutine recycles
-// released files or creates new ones; it writes zeros at a limited rate, and
-// stops doing so when the writer waits.
+// spares keeps files prepared ahead of the writer. One goroutine recycles released files or creates
+// new ones. It zero-fills new files at a limited rate and stops filling when the writer is waiting.
 //
-// A prepared file already has its final name and sequence, so beginning it
-// needs no directory operation. A recycled file gets its new name durably
-// before its header changes, hence a name never stands over foreign content
-// that recovery could take for its own.
+// A prepared file already has its final name and sequence, so starting it needs no directory
+// operation. A recycled file is renamed durably before its header changes, so a name never refers
+// to content that recovery could mistake for that file's own.
 //
-// Nothing was promised on a file that is not ready yet. So whatever the disk refuses
-// here costs that file and a pause, and ends the log only if the writer needs the next one.
+// A file that is not ready holds no acknowledged data. A disk error here therefore costs only that
+// file and a pause, and fails the log only if the writer needs the next file.
 type spares struct {
 	opts    *Options
 	storeID uint64
 	fail    *failure
-	changed func() // told when hasSpace has changed
-	// copyOnWrite tells that old bytes hold no room (vfs.DiskUsage): files are neither
-	// filled with zeros nor used again.
+	changed func() // called when hasSpace changes
+	// copyOnWrite is set if overwriting needs new disk space (vfs.DiskUsage). Files are then
+	// neither zero-filled nor reused.
 	copyOnWrite bool
-	// remote tells that reserving room may take as long as writing it, for it may be that.
+	// remote is set if preallocation may be implemented by writing, and may take as long.
 	remote bool
 
 	mu           sync.Mutex
@@ -56,27 +54,27 @@ type spares struct {
 	nextSize     int64 // size of the next file that is created
 	waiting      bool  // the writer has no file
 	stalled      bool  // no file could be prepared; wait for retry
-	prepareErr   error // why that was so, until one could be
-	noWait       bool  // the writer does not wait for room
-	waitLogged   bool  // that it does
-	writeBlocked bool  // a write of the writer's had no room
-	checks       int   // at the disk, see retry
+	prepareErr   error // error of the last attempt to prepare a file
+	noWait       bool  // the writer does not wait for disk space
+	waitLogged   bool  // msgWaits was logged for the current wait
+	writeBlocked bool  // a write of the writer failed for lack of space
+	checks       int   // counts disk checks, see retry
 	nearlyFull   bool  // the disk is nearly full: keep no more than SpareFiles
 	burst        burst
 	disk         diskSpeed
-	running      bool // the goroutine
+	running      bool // the goroutine has started
 	closed       bool
 	done         chan struct{}
 
-	timer *time.Timer  // the goroutine's own
-	step  atomic.Int64 // number of the disk operation under way; 0: none
-	steps int64        // the goroutine's own
+	timer *time.Timer  // used by the goroutine only
+	step  atomic.Int64 // number of the disk operation in progress; 0: none
+	steps int64        // used by the goroutine only
 }
 
-// msgWaits is logged when the reserve of prepared files does not help any more.
+// msgWaits is logged when the disk is full and the prepared files are used up.
 const msgWaits = "disk is full; write-ahead log writes are blocked until space is freed"
 
-// spaceRecovered ends what awaitSpace began.
+// spaceRecovered clears the state that awaitSpace set.
 func (p *spares) spaceRecovered() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -85,21 +83,21 @@ func (p *spares) spaceRecovered() {
 	p.changed()
 }
 
-// burst tells if the log is written fast, by how long its files last.
+// burst detects a high write rate from how quickly files fill up.
 type burst struct {
-	on  bool      // the last file was full before it was due
-	due time.Time // when the file in use would be, at the least rate of a rush
+	on  bool      // the last file filled up before it was due
+	due time.Time // when the active file would be full at the minimum burst rate
 }
 
-// begin notes that a file of size bytes is in use from now on; rate is the least
-// one of a rush, in bytes per second.
+// begin records that a file of size bytes has become active. rate is the minimum rate of a burst,
+// in bytes per second.
 func (r *burst) begin(size, rate int64) {
 	now := time.Now()
 	r.on = now.Before(r.due)
 	r.due = now.Add(time.Duration(float64(size) / float64(rate) * float64(time.Second)))
 }
 
-// left returns how long the rush lasts unless another file is taken.
+// left returns how long the burst lasts unless another file is taken.
 func (r *burst) left() time.Duration {
 	if !r.on {
 		return 0
@@ -107,11 +105,12 @@ func (r *burst) left() time.Duration {
 	return time.Until(r.due)
 }
 
-// diskSpeed is how fast zeros become durable while others use the disk, too, in
-// bytes per second; 0: not known.
+// diskSpeed is the measured rate of durable zero-filling under concurrent load, in bytes per
+// second; 0 if unknown.
 type diskSpeed float64
 
-// note takes a measurement. The mean with those before it forgets them soon.
+// note adds a measurement. Averaging it with the previous value makes old measurements decay
+// quickly.
 func (s *diskSpeed) note(bytes int64, took time.Duration) {
 	now := float64(bytes) / max(took, time.Microsecond).Seconds()
 	if *s > 0 {
@@ -120,22 +119,22 @@ func (s *diskSpeed) note(bytes int64, took time.Duration) {
 	*s = diskSpeed(now)
 }
 
-// pace is how many zeros may be written in a second: half of what the disk can do.
+// pace returns the zero-fill rate: half of the measured speed, and no less than least.
 func (s diskSpeed) pace(least int64) float64 { return max(float64(least), float64(s)/2) }
 
 func newSpares(opts *Options, storeID, nextSeq uint64, fail *failure) *spares {
 	p := &spares{
 		opts: opts, storeID: storeID, fail: fail, changed: func() {},
 		nextSeq: nextSeq, nextSize: opts.FirstFileBytes, done: make(chan struct{}),
-		noWait: true, // until Open is through: nobody looks at the disk yet
+		noWait: true, // until Open completes: nothing monitors the disk yet
 	}
 	p.cond = sync.NewCond(&p.mu)
 	return p
 }
 
-// take returns the next prepared file; it waits for one, also for room on the disk: what
-// is under way is neither lost nor acknowledged meanwhile. nil means that the store has
-// failed or is closed.
+// take returns the next prepared file. It waits for one, and for disk space if necessary; in-flight
+// requests are neither lost nor acknowledged meanwhile. It returns nil if the store has failed or
+// is closed.
 func (p *spares) take() *preparedFile {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -157,7 +156,7 @@ func (p *spares) take() *preparedFile {
 	return f
 }
 
-// stopWaiting makes a lack of room the end of the log.
+// stopWaiting makes a full disk fail the log instead of blocking it.
 func (p *spares) stopWaiting() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -165,7 +164,7 @@ func (p *spares) stopWaiting() {
 	p.cond.Broadcast()
 }
 
-// recycle takes files that nobody needs any more.
+// recycle queues released files for reuse or removal.
 func (p *spares) recycle(files []*walFile) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -184,8 +183,8 @@ func (p *spares) retry() {
 	}
 }
 
-// awaitSpace waits for the next look at the disk after it had no room for a write. It returns
-// false if the log ends, or is not to wait.
+// awaitSpace waits for the next disk check after a write failed for lack of space. It returns false
+// if the log has failed or must not wait.
 func (p *spares) awaitSpace(err error) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -200,15 +199,15 @@ func (p *spares) awaitSpace(err error) bool {
 	return !p.noWait && p.fail.get() == nil
 }
 
-// hasSpace tells if the disk had room for the last file that was to be prepared. Free bytes
-// do not tell that: the disk may have no place for a name, or a quota be used up.
+// hasSpace reports whether the last write and the last file preparation had enough disk space. The
+// free byte count is not sufficient: inodes or a quota may be exhausted.
 func (p *spares) hasSpace() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return !p.writeBlocked && !vfs.IsFull(p.prepareErr)
 }
 
-// blocking returns the number of the disk operation for which somebody waits, or 0.
+// blocking returns the number of the disk operation that the writer or Close is waiting for, or 0.
 func (p *spares) blocking() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -224,7 +223,8 @@ func (p *spares) count() int {
 	return len(p.ready)
 }
 
-// setNearlyFull tells if the disk is nearly full. Released files are then removed.
+// setNearlyFull records whether the disk is nearly full. If so, released files beyond SpareFiles
+// are removed.
 func (p *spares) setNearlyFull(lean bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -232,15 +232,14 @@ func (p *spares) setNearlyFull(lean bool) {
 	p.cond.Broadcast()
 }
 
-// wake makes waiters look at the failure again.
+// wake makes waiters check for a failure again.
 func (p *spares) wake() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.cond.Broadcast()
 }
 
-// close ends the goroutine and closes the handles of prepared files, unless the disk
-// hangs.
+// close stops the goroutine and closes the handles of prepared files, unless the disk hangs.
 func (p *spares) close() {
 	p.mu.Lock()
 	p.closed = true
@@ -287,8 +286,9 @@ func (p *spares) run() {
 	}
 }
 
-// note takes note of what came of an attempt to prepare a file. It returns false if the log
-// cannot go on: two in a row have failed for another reason than room, and the writer waits.
+// note records the result of an attempt to prepare a file. It returns false if the log must fail:
+// the writer is waiting, and either the disk is full and waiting is disabled, or a second
+// consecutive attempt has failed for a reason other than space.
 func (p *spares) note(err error) bool {
 	p.mu.Lock()
 	before := p.prepareErr
@@ -315,10 +315,9 @@ func (p *spares) note(err error) bool {
 	return true
 }
 
-// next waits until there is work: a released file to recycle or to remove (then
-// seq 0), or a file to create. Released files wait for their next use: they
-// spare the disk the zeros of a new file. Those of another size go once there are
-// enough others, for the disk may have no room for them.
+// next waits for work: a released file to recycle, a released file to remove (seq is 0), or a file
+// to create. Released files are retained for reuse, which avoids zero-filling new ones. Those of a
+// different size are removed once enough files are ready, because the disk may be short of space.
 func (p *spares) next() (old *walFile, seq uint64, size int64, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -344,8 +343,8 @@ func (p *spares) next() (old *walFile, seq uint64, size int64, ok bool) {
 	}
 }
 
-// newSize returns the size of the next file that is created. For a writer that waits for
-// room a small one does: then it can release others. The lock is held.
+// newSize returns the size of the next file to create. If the writer is waiting for disk space, a
+// small file is enough to let it release others. The lock is held.
 func (p *spares) newSize() int64 {
 	if p.waiting && vfs.IsFull(p.prepareErr) {
 		return p.opts.FirstFileBytes
@@ -357,14 +356,14 @@ func (p *spares) newSize() int64 {
 	return size
 }
 
-// newSeq returns a sequence that no file has had. The lock is held.
+// newSeq returns a sequence that has never been used. The lock is held.
 func (p *spares) newSeq() uint64 {
 	p.nextSeq++
 	return p.nextSeq - 1
 }
 
-// keep is how many released files wait for their next use: as many as the log
-// may take, so that the next burst finds them.
+// keep returns how many released files are retained for reuse: as many as the log may have in use,
+// so that they are available for the next burst.
 func (p *spares) keep() int {
 	if p.nearlyFull {
 		return p.opts.SpareFiles
@@ -372,7 +371,7 @@ func (p *spares) keep() int {
 	return max(p.opts.SpareFiles, int(p.opts.PressureBytes/p.opts.FileBytes))
 }
 
-// prepare makes a file ready, a released one if it is given.
+// prepare makes a file ready, reusing old if it is not nil.
 func (p *spares) prepare(old *walFile, seq uint64, size int64) error {
 	defer p.step.Store(0)
 	var f *preparedFile
@@ -392,8 +391,8 @@ func (p *spares) prepare(old *walFile, seq uint64, size int64) error {
 	return nil
 }
 
-// remove removes a file that the log does not need. What the disk does not let go only takes
-// space, until the next Open tries again.
+// remove removes a file that the log does not need. If that fails, the file only wastes space until
+// the next Open tries again.
 func (p *spares) remove(path string) {
 	defer p.step.Store(0)
 	if err := p.onDisk().Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -401,21 +400,21 @@ func (p *spares) remove(path string) {
 	}
 }
 
-// begin notes that the next disk operation begins.
+// begin marks the start of a disk operation for the watchdog.
 func (p *spares) begin() {
 	p.steps++
 	p.step.Store(p.steps)
 }
 
-// onDisk returns the file system for one operation, which begins now.
+// onDisk marks the start of a disk operation and returns the file system.
 func (p *spares) onDisk() vfs.FS {
 	p.begin()
 	return p.opts.FS
 }
 
-// reuse turns a released file into a prepared one. Its old records stay, but
-// their checksums do not fit the new sequence. A file that was kept is errKept, and only
-// loses its name here, as it does after any other error.
+// reuse turns a released file into a prepared one. Its old records stay, but their checksums do not
+// match the new sequence. If the file has another hard link, reuse returns errKept. After any error
+// it unlinks the file from the log's directory.
 func (p *spares) reuse(oldPath string, seq uint64, size int64) (*preparedFile, error) {
 	path := filePath(p.opts.Dir, seq)
 	handle, err := p.rename(oldPath, path)
@@ -433,7 +432,7 @@ func (p *spares) reuse(oldPath string, seq uint64, size int64) (*preparedFile, e
 	return f, nil
 }
 
-// rename gives a released file its new name, durably, and opens it.
+// rename durably renames a released file and opens it.
 func (p *spares) rename(oldPath, path string) (vfs.File, error) {
 	if err := p.onDisk().Rename(oldPath, path); err != nil {
 		return nil, err
@@ -441,7 +440,7 @@ func (p *spares) rename(oldPath, path string) (vfs.File, error) {
 	if err := p.onDisk().SyncDir(p.opts.Dir); err != nil {
 		return nil, err
 	}
-	// Under its old name nobody can keep the file any more.
+	// The old name is gone, so no new hard link can appear after this check.
 	if info, err := p.onDisk().Stat(path); err != nil {
 		return nil, err
 	} else if info.Links > 1 {
@@ -455,8 +454,8 @@ func (p *spares) rename(oldPath, path string) (vfs.File, error) {
 	return handle, nil
 }
 
-// create makes a new file: space is reserved first, so that a full disk shows
-// before anything is written. After an error the file is gone, or Open removes it.
+// create creates a new file. It preallocates first, so that a full disk is detected before anything
+// is written. After an error the file is removed, at the latest by the next Open.
 func (p *spares) create(seq uint64, size int64) (*preparedFile, error) {
 	path := filePath(p.opts.Dir, seq)
 	handle, err := p.onDisk().Create(path)
@@ -480,10 +479,10 @@ func (p *spares) create(seq uint64, size int64) (*preparedFile, error) {
 	return f, nil
 }
 
-// fill reserves the file's space and writes zeros into it, so that fsync need not
-// convert extents. That costs a commit of the file system's journal, which is most
-// of a short write and little of a long one: so zeros wait while the log is in a rush,
-// and a file that the writer needs goes without them.
+// fill preallocates the file and writes zeros to it, so that fsync does not have to convert
+// extents. Conversion costs a journal commit, which dominates a small write but matters little for
+// a large one. Zero-filling therefore pauses during a burst, and is skipped for a file that the
+// writer needs.
 func (p *spares) fill(f *preparedFile) error {
 	const syncBytes = 4 << 20
 	if p.remote {
@@ -526,8 +525,8 @@ func (p *spares) fill(f *preparedFile) error {
 	return nil
 }
 
-// mayFill waits while the log is in a rush and there is a spare. It returns false if
-// the file is needed as it is.
+// mayFill waits while there is a burst and another file is ready. It returns false if the file is
+// needed without further zero-filling.
 func (p *spares) mayFill() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -544,10 +543,9 @@ func (p *spares) mayFill() bool {
 	return false
 }
 
-// pause waits as long as n bytes may take, or until the writer waits. Without a
-// spare in reserve the bytes come four times as fast: the writer had better not
-// wait. Open, which creates its first file before the goroutine runs, does not
-// pause.
+// pause waits for the time that n bytes take at the zero-fill rate, or until the writer is waiting.
+// With no file ready the rate is four times higher, to avoid stalling the writer. Open creates its
+// first file before the goroutine runs, and does not pause.
 func (p *spares) pause(n int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -565,7 +563,7 @@ func (p *spares) pause(n int64) {
 	}
 }
 
-// sleep waits for d or a change. The lock is held; the goroutine's own.
+// sleep waits for d or a state change. The lock is held. Only the goroutine calls it.
 func (p *spares) sleep(d time.Duration) {
 	if p.timer == nil {
 		p.timer = time.AfterFunc(d, p.wake)

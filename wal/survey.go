@@ -7,8 +7,7 @@ import (
 	pb "github.com/lni/dragonboat/v4/raftpb"
 )
 
-// ReplicaState is what the log holds of one replica, for tools that decide
-// which of some logs is the longest (R20).
+// ReplicaState summarizes one replica's log, for recovery tools that select the longest log (R20).
 type ReplicaState struct {
 	ShardID, ReplicaID uint64
 	Term, Vote, Commit uint64 // of Raft's state; Commit may be behind

@@ -1,11 +1,11 @@
 package wal
 
-// tailScan is what a first look over the newest file found.
+// tailScan is the result of the first pass over the newest file.
 type tailScan struct {
 	last   uint64 // last intact record
 	synced uint64 // last record known to be synced
 	clean  bool   // it ends with a close record
-	keep   bool   // its synced part holds more than base records can repeat
+	keep   bool   // its synced part contains data that base records cannot repeat
 }
 
 // loadTail measures the newest file and applies its synced records. The
@@ -34,9 +34,9 @@ func (r *recovery) loadTail(f *foundFile) error {
 	})
 }
 
-// measureTail finds the last intact record and applies the rule R12: damage
-// behind which a record says that it was synced is corruption, other damage is
-// a torn tail and everything from it on never happened.
+// measureTail finds the last intact record and applies invariant R12. An invalid record is
+// corruption if a later record shows that it was synced. Otherwise it is a torn tail, and
+// everything from there on is discarded.
 func (r *recovery) measureTail(f *foundFile) error {
 	return r.withScanner(f, func(sc *scanner) error {
 		sc.verifyAll = true
@@ -72,7 +72,7 @@ func (r *recovery) measureTail(f *foundFile) error {
 	})
 }
 
-// repeatable tells if base records say everything that the record says.
+// repeatable reports whether base records can represent everything in rec.
 func repeatable(rec *scanned) bool {
 	switch rec.kind {
 	case kindUpdate:
@@ -85,8 +85,7 @@ func repeatable(rec *scanned) bool {
 	return false
 }
 
-// classifyDamage returns an error if the record that should be at off was synced
-// once.
+// classifyDamage returns an error if the record expected at off was once synced.
 func (r *recovery) classifyDamage(sc *scanner, off int64, lsn uint64, cause error) error {
 	synced, err := sc.laterRecord(off, lsn)
 	if err != nil {
@@ -98,8 +97,8 @@ func (r *recovery) classifyDamage(sc *scanner, off int64, lsn uint64, cause erro
 	return nil
 }
 
-// checkSpare looks whether the file after the newest begun one was begun too
-// and has lost its first record since: then records in it are known synced.
+// checkSpare detects that the file after the newest started one was started too and has since lost
+// its file-start record. In that case it contains records that are known to be synced.
 func (r *recovery) checkSpare() error {
 	for _, f := range r.files {
 		if !f.valid || f.begun || (len(r.chain) > 0 && f.seq < r.chain[len(r.chain)-1].seq) {

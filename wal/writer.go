@@ -15,75 +15,76 @@ import (
 	"chronik/wal/vfs"
 )
 
-// writer appends to the log. Two goroutines run it, each with a group of its
-// own: while one waits for fsync, the other writes what came meanwhile, if that
-// is much.
+// writer appends to the log. It runs on two goroutines, each with its own group of requests. While
+// one waits for fsync, the other writes newly queued requests if they are large enough. They
+// coordinate through two exclusive rights, the write turn and the sync turn.
 //
-// What happens to an update:
+// An update goes through four steps:
 //
-//  1. A step worker encodes it into its request, with checksums of commands that
-//     bring none along, and queues the request.
-//  2. A goroutine that has nothing to do takes the turn to write and everything
-//     that is queued, stamps each record with its lsn and the file's checksum
-//     seed, and writes all of it with one vector write straight from Raft's
-//     memory.
-//  3. It waits for the turn to sync, writes what little was queued meanwhile,
-//     gives up the turn to write, and calls fsync once. If nobody has that turn, one
-//     call writes and syncs, unless there is much to write.
-//  4. It publishes the records to the in-memory index, gives up the turn to
-//     sync, and answers the requests.
+//  1. A step worker encodes it into a request, computes the missing command
+//     checksums and queues the request.
+//  2. An idle goroutine takes the write turn and the whole queue, stamps each
+//     record with its lsn and the file's checksum seed, and issues one vector
+//     write directly from Raft's memory.
+//  3. It waits for the sync turn, writes any small requests queued meanwhile,
+//     releases the write turn and calls fsync once. If the sync turn is free
+//     and the group is small, one call both writes and syncs.
+//  4. It publishes the records to the in-memory index, releases the sync turn
+//     and completes the requests.
 //
-// The slower the disk, the larger the groups. Nothing waits to make one larger.
+// A slower disk leads to larger groups. The writer never waits to enlarge a group.
 //
-// Invariants: records of one file are written in the order of their lsn,
-// without holes; a record is published only after fsync, in the same order,
-// because the turn to sync is taken in the turn to write; a file is left only
-// in both turns, when everything in it is synced, so a torn tail can exist only
-// in the newest file. A simpler design, each worker writing for itself under a
-// mutex, needs one fsync per worker; one goroutine leaves the disk idle while
-// it copies, and itself while the disk syncs.
+// Invariants:
+//   - Records of one file are written in lsn order, without holes.
+//   - Records are published only after fsync, and in the same order, because the sync turn is
+//     acquired while holding the write turn.
+//   - The writer leaves a file only while holding both turns, when everything in the file is
+//     synced. A torn tail can therefore exist only in the newest file.
+//
+// If each worker wrote under a mutex, each would need its own fsync. With a single goroutine, the
+// disk would be idle during copying, and the goroutine during fsync.
 type writer struct {
 	s      *LogStore
 	groups [2]group
 
-	// What the turn to write guards.
+	// Guarded by the write turn.
 	off    int64               // where the next record goes
-	block  []byte              // what the file holds in that block before off; empty if that is not known
-	memory [2][blockBytes]byte // of block, in turn: the last one is in the vector while this one is filled
+	block  []byte              // contents of the current block before off; empty if unknown
+	memory [2][blockBytes]byte // two buffers for block: one is in the vector while the other is filled
 	latest int                 // index in memory
-	floor  int64               // end of the file's own first records: a file is left only above it
+	floor  int64               // end of the file's initial records: the writer rolls only above it
 	lsn    uint64
 
-	file *walFile // changes in both turns only
+	file *walFile // changes only while both turns are held
 
-	turn    sync.Mutex    // the turn to sync
-	durable atomic.Uint64 // last lsn known durable; changes in that turn
+	turn    sync.Mutex    // the sync turn
+	durable atomic.Uint64 // last lsn known durable; changes in the sync turn
 	evict   []cachedRun
 
 	requestQueue
-	done chan struct{} // closed when both goroutines have ended
+	done chan struct{} // closed when both goroutines have exited
 }
 
-// group is what shares one fsync.
+// group is a set of requests that share one fsync.
 type group struct {
 	requests []*request       // changes under the queue's mutex
 	iov      [][]byte         // staged, to be written at from
 	from     int64            // in the file
 	unsynced []*pendingRecord // staged or written, not yet published
-	inTurn   bool             // it has the turn to sync
-	waited   bool             // for room, in the write under way
+	inTurn   bool             // it holds the sync turn
+	waited   bool             // the current write had to wait for disk space
 
-	ioStart atomic.Int64 // when the write or fsync under way began, nanoseconds since LogStore.began; 0: none
+	ioStart atomic.Int64 // start of the write or fsync in progress, in nanoseconds since LogStore.began; 0: none
 }
 
-// requestQueue is where step workers leave their requests.
+// requestQueue holds the requests submitted by step workers.
 type requestQueue struct {
 	mu      sync.Mutex
 	cond    *sync.Cond // the writer's goroutines wait here
 	queue   []*request
 	bytes   int64 // in queue
-	writing bool  // the turn to write is taken
-	syncing int   // groups that are written and not answered
+	writing bool  // the write turn is taken
+	syncing int   // groups that are written but not completed
 	closed  bool  // no more requests
 	failed  bool  // no more groups
 	running int   // goroutines
@@ -124,7 +125,7 @@ func (w *writer) submit(r *request) error {
 	}
 }
 
-// close lets the goroutines write what is queued, then end.
+// close makes the goroutines write the queued requests and exit.
 func (w *writer) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -136,7 +137,7 @@ func (w *writer) run(g *group) {
 	for w.next(g) {
 		if err := w.commit(g); err != nil {
 			w.mu.Lock()
-			w.failed = true // callers wait for failure.told
+			w.failed = true // callers wait for failure.reported
 			w.mu.Unlock()
 		}
 	}
@@ -148,8 +149,8 @@ func (w *writer) run(g *group) {
 	}
 }
 
-// next waits for requests and takes them with the turn to write. It returns
-// false when there will be none.
+// next waits for requests and takes them together with the write turn. It returns false when no
+// more will come.
 func (w *writer) next(g *group) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -169,11 +170,11 @@ func (w *writer) next(g *group) bool {
 	return true
 }
 
-// shortBytes is how much is written in less time than an fsync takes. That much
-// waits for the fsync under way, and shares the next one.
+// shortBytes is an amount that takes less time to write than an fsync. A queue of up to that size
+// waits for the fsync in progress and shares the next one.
 const shortBytes = 64 << 10
 
-// mayBegin tells if there is something to do for a goroutine that waits.
+// mayBegin reports whether a waiting goroutine has work or should exit.
 func (q *requestQueue) mayBegin() bool {
 	switch {
 	case q.failed:
@@ -186,8 +187,8 @@ func (q *requestQueue) mayBegin() bool {
 	return q.syncing == 0 || q.bytes > shortBytes
 }
 
-// join adds to a group that is about to be synced what was queued since it was
-// written, if that is short, and returns it.
+// join adds newly queued requests to a group that is about to be synced, if they total at most
+// shortBytes, and returns them.
 func (w *writer) join(g *group) []*request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -201,7 +202,7 @@ func (w *writer) join(g *group) []*request {
 	return g.requests[n:]
 }
 
-// endWriting gives up the turn to write.
+// endWriting releases the write turn.
 func (w *writer) endWriting() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -212,8 +213,7 @@ func (w *writer) endWriting() {
 	}
 }
 
-// commit makes a group durable and answers its requests. It begins with the
-// turn to write.
+// commit makes a group durable and completes its requests. The caller holds the write turn.
 func (w *writer) commit(g *group) error {
 	err := w.makeDurable(g)
 	if err != nil {
@@ -234,8 +234,8 @@ func (w *writer) commit(g *group) error {
 	})
 }
 
-// togetherBytes is how much one call writes and syncs at most. More takes so long that
-// others had better write while it syncs.
+// togetherBytes is the most that a single call both writes and syncs. Larger groups take long
+// enough that the other goroutine should write during their sync.
 const togetherBytes = 256 << 10
 
 func (w *writer) makeDurable(g *group) error {
@@ -260,7 +260,7 @@ func (w *writer) makeDurable(g *group) error {
 	return w.sync(g)
 }
 
-// takeTurn waits for the turn to sync; the caller has that to write.
+// takeTurn acquires the sync turn. The caller holds the write turn.
 func (w *writer) takeTurn(g *group) {
 	if !g.inTurn {
 		w.turn.Lock()
@@ -268,8 +268,8 @@ func (w *writer) takeTurn(g *group) {
 	}
 }
 
-// stageAll stages the records of some requests, and goes on in the next file when one is
-// full. Turn to write.
+// stageAll stages the records of the requests, rolling to the next file when the active one is
+// full. Requires the write turn.
 func (w *writer) stageAll(g *group, requests []*request) error {
 	for _, r := range requests {
 		for i := range r.recs {
@@ -286,7 +286,7 @@ func (w *writer) stageAll(g *group, requests []*request) error {
 	return nil
 }
 
-// stage gives rec its place and puts it into the write vector.
+// stage assigns rec its lsn and position and adds it to the write vector.
 func (w *writer) stage(g *group, r *request, rec *pendingRecord) {
 	if len(g.iov) == 0 {
 		g.from = w.off
@@ -301,7 +301,7 @@ func (w *writer) stage(g *group, r *request, rec *pendingRecord) {
 	g.unsynced = append(g.unsynced, rec)
 }
 
-// write writes what is staged. Turn to write.
+// write writes the staged records. Requires the write turn.
 func (w *writer) write(g *group) error {
 	if len(g.iov) == 0 {
 		return nil
@@ -324,8 +324,8 @@ func (w *writer) write(g *group) error {
 	return nil
 }
 
-// writeSynced writes what is staged, all that the group has, makes it durable by the same
-// call, and publishes it. Both turns; that to write is given up.
+// writeSynced writes and syncs the whole group with one call, then publishes it. It requires both
+// turns and releases the write turn.
 func (w *writer) writeSynced(g *group) error {
 	if err := w.s.fail.get(); err != nil {
 		return err
@@ -334,7 +334,7 @@ func (w *writer) writeSynced(g *group) error {
 	began := w.beginIO(g)
 	err := vfs.WriteSynced(w.file.handle, g.iov, from)
 	for err != nil && w.awaitSpace(g, err) {
-		// Whether the write or the sync was refused: all that was not durable is written again.
+		// Whether the write or the sync failed, everything that was not durable is written again.
 		began = w.beginIO(g)
 		err = vfs.WriteSynced(w.file.handle, g.iov, from)
 	}
@@ -348,17 +348,17 @@ func (w *writer) writeSynced(g *group) error {
 	return nil
 }
 
-// awaitSpace waits until the disk may have room for what it has refused. It returns false if
-// that was refused for another reason, or if nobody may wait. Room can lack in a prepared
-// file where writes take new one, and for a record that is larger than the file.
+// awaitSpace waits until a write that failed for lack of space may be retried. It returns false for
+// any other error, or if waiting is disabled. A prepared file can run out of space on a
+// copy-on-write file system, and for a record that is larger than the file.
 func (w *writer) awaitSpace(g *group, err error) bool {
 	g.ioStart.Store(0)
 	g.waited = vfs.IsFull(err) && w.s.spares.awaitSpace(err)
 	return g.waited
 }
 
-// complete makes whole blocks of what is staged, and returns where they begin in the file.
-// Turn to write.
+// complete extends the staged data to whole blocks and returns their position in the file. Requires
+// the write turn.
 func (w *writer) complete(g *group) int64 {
 	from := g.from - int64(len(w.block))
 	w.keepBlock(g, from)
@@ -367,7 +367,7 @@ func (w *writer) complete(g *group) int64 {
 	return from
 }
 
-// emptyVector ends a write.
+// emptyVector resets the write vector after a successful write.
 func (w *writer) emptyVector(g *group) {
 	clear(g.iov)
 	g.iov = g.iov[:0]
@@ -379,12 +379,12 @@ func (w *writer) emptyVector(g *group) {
 
 func (w *writer) ioError(op string, g *group, err error) error {
 	if vfs.IsFull(err) {
-		err = &DiskFullError{err} // awaitSpace does not wait any more
+		err = &DiskFullError{err} // awaitSpace no longer waits
 	}
 	return fmt.Errorf("%s %d bytes of %s at %d: %w", op, w.off-g.from, w.file.path, g.from, err)
 }
 
-// sync makes durable what the group has written, and publishes it. Turn to sync.
+// sync makes the group's writes durable and publishes them. Requires the sync turn.
 func (w *writer) sync(g *group) error {
 	if err := w.s.fail.get(); err != nil || len(g.unsynced) == 0 {
 		return err
@@ -398,7 +398,7 @@ func (w *writer) sync(g *group) error {
 	return nil
 }
 
-// publishAll makes the group's records, which are durable, visible in memory. Turn to sync.
+// publishAll makes the group's durable records visible in memory. Requires the sync turn.
 func (w *writer) publishAll(g *group) {
 	w.durable.Store(g.unsynced[len(g.unsynced)-1].header.lsn)
 	for _, rec := range g.unsynced {
@@ -416,7 +416,7 @@ func (w *writer) publishAll(g *group) {
 	w.evict = w.evict[:0]
 }
 
-// beginIO tells the watchdog that the group waits for the disk.
+// beginIO marks the start of the group's disk operation for the watchdog.
 func (w *writer) beginIO(g *group) time.Time {
 	now := time.Now()
 	g.ioStart.Store(max(int64(now.Sub(w.s.began)), 1))
@@ -428,17 +428,16 @@ func (g *group) endIO(began time.Time) time.Duration {
 	return time.Since(began)
 }
 
-// blockBytes is what disks and page caches write as a whole.
+// blockBytes is the unit in which disks and page caches write.
 const blockBytes = 4 << 10
 
-// keepBlock keeps the part that is written of the block in which the log ends: the next
-// write, which begins inside that block, writes the block from its beginning again. Whole
-// blocks go past the page cache. A block of which one write goes past it and another one
-// through it costs the next fsync a further wait for the disk.
+// keepBlock saves the written part of the log's last block, so that the next write can rewrite that
+// block from its start. Whole blocks bypass the page cache. A block that is written once directly
+// and once through the cache costs the next fsync an additional disk wait.
 func (w *writer) keepBlock(g *group, from int64) {
 	size := int(w.off & (blockBytes - 1))
 	if w.off-from < int64(size) {
-		w.block = nil // it began before what is written here
+		w.block = nil // the block starts before this write
 		return
 	}
 	w.latest ^= 1
@@ -452,8 +451,8 @@ func (w *writer) keepBlock(g *group, from int64) {
 	w.block = block
 }
 
-// padBlock ends the write vector with zeros up to the end of the last block:
-// a block of which only a part is written would have to be read first.
+// padBlock pads the write vector with zeros to the end of the last block: a partially written block
+// would have to be read first.
 func (w *writer) padBlock(g *group) {
 	if pad := min(-w.off&(blockBytes-1), w.file.capacity-w.off); pad > 0 {
 		g.iov = append(g.iov, zeros[:pad])
@@ -484,7 +483,7 @@ func (w *writer) publish(rec *pendingRecord) {
 	}
 }
 
-// publishUpdate takes over snapshot, state and entries, in this order.
+// publishUpdate applies snapshot, state and entries, in that order.
 func (w *writer) publishUpdate(rec *pendingRecord) {
 	rep := rec.rep
 	if rec.small.flags&flagSnapshot != 0 {
@@ -522,9 +521,9 @@ func (w *writer) publishUpdate(rec *pendingRecord) {
 	w.evict = w.s.budget.add(cachedRun{rep: rep, next: last + 1, bytes: bytes}, w.evict)
 }
 
-// roll goes on in the next prepared file. The new file begins with the small
-// records of all replicas (R13); they become durable with the group. Turn to
-// write; it takes the one to sync.
+// roll switches to the next prepared file. The new file starts with the base records of all
+// replicas (R13), which become durable with the group. It requires the write turn and acquires the
+// sync turn.
 func (w *writer) roll(g *group) error {
 	if err := w.write(g); err != nil {
 		return err
@@ -542,7 +541,7 @@ func (w *writer) roll(g *group) error {
 		return ErrClosed
 	}
 	_, _, oldest := w.s.files.usage()
-	began := w.beginIO(g) // entries are read to be repeated
+	began := w.beginIO(g) // relocation reads entries from the disk
 	w.begin(g, next, control{prevSeq: w.file.seq, prevEnd: w.lsn, oldest: oldest})
 	w.stageBase(g)
 	g.endIO(began)
@@ -585,18 +584,16 @@ func (w *writer) stageBase(g *group) {
 	}
 }
 
-// relocateShare bounds what relocation may take of a new file: one eighth.
+// relocateShare limits relocated entries to one eighth of a new file.
 const relocateShare = 8
 
-// relocate repeats a replica's retained entries in the new file if they are
-// few and none came while the last file was written: a quiet shard, whose last
-// entries are never released, would pin an old file for ever (R13). It returns
-// the bytes it took. An entry that cannot be read stays where it is; the
-// reader has reported the damage.
+// relocate copies a replica's retained entries to the new file if they are small and the replica
+// wrote no entry to the previous file. Otherwise an idle shard, whose last entries are never
+// released, would pin an old file indefinitely (R13). It returns the bytes used. If an entry cannot
+// be read, the entries stay where they are; the reader has reported the corruption.
 //
-// In the log this is an append that replaces the entries by themselves. What is
-// read here changes only in the turn to sync, so nothing comes in between;
-// trimming may, and then fewer positions move.
+// In the log, this is an append that replaces the entries with themselves. The entries change only
+// in the sync turn, so no update can intervene. Trimming can, and then fewer positions move.
 func (w *writer) relocate(r *request, rep *replica, room int64) int64 {
 	rep.mu.RLock()
 	low, high := rep.log.first, rep.log.last()+1

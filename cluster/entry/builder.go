@@ -13,11 +13,11 @@ type Builder struct {
 	count uint32
 }
 
-// Reset begins an entry in the memory of the one before.
+// Reset starts a new entry, reusing the previous entry's memory.
 func (b *Builder) Reset(h Header) { b.Begin(b.buf[:b.start], h) }
 
-// Begin begins an entry behind what dst holds, in dst's memory as far as that
-// reaches. [Builder.Bytes] returns both.
+// Begin starts an entry after the contents of dst, using dst's spare capacity. [Builder.Bytes]
+// returns dst's contents followed by the entry.
 func (b *Builder) Begin(dst []byte, h Header) {
 	if h.Version == 0 {
 		h.Version = Version
@@ -31,11 +31,11 @@ func (b *Builder) Begin(dst []byte, h Header) {
 	b.buf = binary.LittleEndian.AppendUint32(b.buf, h.Run)
 }
 
-// AddAppend adds one record batch for a partition. The partition is not 0 and the
-// batch not empty: the leader has validated both. It returns the entry's copy of
-// the batch, valid until the next call: the leader writes the base offset and the
-// leader epoch into it that it expects. No replica relies on them, but one that
-// finds them right need not copy the batch again.
+// AddAppend adds one record batch for a partition. The leader has validated that the partition is
+// not 0 and the batch is not empty. AddAppend returns the entry's copy of the batch, valid until
+// the next call, so that the leader can write the expected base offset and leader epoch into it. No
+// replica relies on those values, but a replica that finds them correct does not have to copy the
+// batch again.
 func (b *Builder) AddAppend(partition uint64, batch []byte) []byte {
 	return b.AddAppendItem(Append{Partition: partition, Batch: batch})
 }
@@ -47,10 +47,9 @@ func (b *Builder) AddAppendItem(a Append) []byte {
 	return b.buf[len(b.buf)-len(a.Batch):]
 }
 
-// Add adds a control item. It refuses an item whose values are outside their
-// range with [ErrRange], and a fence behind other items with
-// [ErrFencePosition], and any item beside a SetLevel with [ErrNotAlone]; the
-// entry is then as it was.
+// Add adds a control item. It returns [ErrRange] for out-of-range values, [ErrFencePosition] for a
+// fence that is not the first item, and [ErrNotAlone] if a SetLevel would share the entry with
+// another item. On error the entry is unchanged.
 func (b *Builder) Add(item Item) error {
 	if err := item.check(); err != nil {
 		return fmt.Errorf("%s: %w", item.kind(), err)
@@ -75,8 +74,8 @@ func (b *Builder) Count() int { return int(b.count) }
 // MaxBytes.
 func (b *Builder) Len() int { return len(b.buf) - b.start }
 
-// Bytes returns the entry. It is valid until the next Reset: whoever keeps it
-// longer, copies it.
+// Bytes returns the entry. It is valid until the next Reset; callers that keep it longer must copy
+// it.
 func (b *Builder) Bytes() []byte {
 	binary.LittleEndian.PutUint32(b.buf[b.start+4:], b.count)
 	return b.buf

@@ -1,22 +1,20 @@
-// Package entry is the format of what a data shard's Raft log carries: one
-// entry holds the appends of many partitions, gathered by the shard's commit
-// queue, and the control items that change partitions (open, close, seal,
-// transaction markers and so on).
+// Package entry defines the format of the entries in a data shard's Raft log. One entry holds
+// appends to many partitions, batched by the shard's commit queue, and control items that change
+// partitions (open, close, seal, transaction markers and so on).
 //
-// A [Builder] writes an entry into a buffer that it reuses; [Parse] checks an
-// entry as a whole, so that a machine can refuse it before it has applied any
-// of it; an [Iterator] walks its items without allocating, and batches and
-// states alias the entry's bytes.
+// A [Builder] writes an entry into a reusable buffer. [Parse] validates a whole entry, so that a
+// state machine can reject it before applying any part. An [Iterator] walks the items without
+// allocating; batches and states alias the entry's bytes.
 //
-// The format has no checksum: the write-ahead log has one. It is canonical:
-// one entry has exactly one encoding, and decoding refuses any other, so that
-// equal bytes and equal meaning are the same thing on every replica.
+// The format has no checksum, because the write-ahead log has one. It is canonical: an entry has
+// exactly one encoding and decoding rejects any other, so equal bytes and equal meaning coincide on
+// every replica.
 //
-// Every entry names its format version. A shard's machine accepts a version
-// only if the shard's level allows it (rule R5, [VersionForLevel]), and the
-// level is part of the replicated state: old and new programs refuse the same
-// entries. The bytes of a version never change; a golden test holds them.
+// Every entry carries its format version. A shard's state machine accepts a version only if the
+// shard's feature level allows it (R5, [VersionForLevel]). The level is replicated state, so old
+// and new binaries reject the same entries. The encoding of a version never changes; a golden test
+// enforces that.
 //
-// The package is pure: no clock, no I/O, no goroutine. A Builder belongs to
-// one goroutine; an Entry may be read by many.
+// The package is pure: no clock, no I/O, no goroutines. A Builder belongs to one goroutine; an
+// Entry may be read concurrently.
 package entry

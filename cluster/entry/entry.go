@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 )
 
-// Version is the newest entry format this program reads and writes.
+// Version is the newest entry format this binary reads and writes.
 const Version uint8 = 1
 
 // HeaderSize is the length of an entry's header in bytes.
@@ -15,13 +15,12 @@ const HeaderSize = 36
 // except for a single oversize batch.
 const MaxBytes = 64 << 20
 
-// MaxBatchBytes is the longest record batch that may be proposed. It leaves room for what
-// goes around it in an entry, and around that in a frame between nodes, which is no longer
-// than MaxBytes either.
+// MaxBatchBytes is the largest record batch that may be proposed. It leaves space for the entry's
+// overhead and for the enclosing frame between nodes, which is also limited to MaxBytes.
 const MaxBatchBytes = MaxBytes - 4<<10
 
-// VersionForLevel returns the newest entry version that a shard at the given
-// level accepts (rule R5). Level 1 is where every shard begins.
+// VersionForLevel returns the newest entry version that a shard at the given feature level accepts
+// (R5). Every shard starts at level 1.
 func VersionForLevel(level uint32) uint8 {
 	if level == 0 {
 		return 0
@@ -29,8 +28,9 @@ func VersionForLevel(level uint32) uint8 {
 	return 1
 }
 
-// Header says which proposal an entry is. The machine applies an entry only if
-// (Term, Run) is current and Seq is the next one (rule R1).
+// Header identifies the proposal that an entry belongs to. A run is a sequence of one leader's
+// entries that starts with a [Fence]. The state machine applies an entry only if (Term, Run) is the
+// current run and Seq is the next in it (R1).
 type Header struct {
 	Version uint8  // format of the entry; 0 when building means the newest
 	Term    uint64 // Raft term of the leader that proposed it
@@ -49,7 +49,7 @@ type Entry struct {
 // Len returns the number of items, at least 1.
 func (e *Entry) Len() int { return int(e.count) }
 
-// IsFence tells if the entry starts a run.
+// IsFence reports whether the entry starts a run.
 func (e *Entry) IsFence() bool { return Kind(e.items[0]) == KindFence }
 
 // Level returns the level that the entry sets, 0 if it sets none.
@@ -78,7 +78,7 @@ func (e *Entry) Items() Iterator { return Iterator{r: NewReader(e.items), left: 
 //	| seq u64       | time ms i64   | run u32 | items ...      |
 //	+---------------+---------------+---------+----------------+
 //
-// Integers are little-endian; flags and the two bytes behind them are 0. Each
+// Integers are little-endian; flags and the two bytes after them are 0. Each
 // item is a kind byte and a body (see codec.go).
 func Parse(cmd []byte) (Entry, error) {
 	e, err := parseHeader(cmd)
@@ -100,7 +100,7 @@ func Parse(cmd []byte) (Entry, error) {
 	return e, nil
 }
 
-// placement refuses an item at a place where it may not stand.
+// placement rejects an item that is not allowed at its position.
 func placement(kind Kind, pos int, count uint32) error {
 	switch {
 	case kind == KindFence && pos > 0:
@@ -177,7 +177,7 @@ type control struct {
 	value     int64
 }
 
-// Next moves to the next item and tells if there is one.
+// Next moves to the next item and reports whether there is one.
 func (it *Iterator) Next() bool {
 	if it.left == 0 || it.err != nil {
 		it.kind = 0

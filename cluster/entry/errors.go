@@ -7,25 +7,25 @@ import (
 
 // Causes of an [InvalidError].
 var (
-	// ErrTruncated says that the bytes end inside a field.
+	// ErrTruncated reports that the bytes end inside a field.
 	ErrTruncated = errors.New("data is truncated inside a field")
-	// ErrTrailing says that bytes follow the last item.
+	// ErrTrailing reports that bytes follow the last item.
 	ErrTrailing = errors.New("trailing bytes after the last item")
-	// ErrNotCanonical says that a value is not in its one allowed encoding.
+	// ErrNotCanonical reports that a value is not in its one allowed encoding.
 	ErrNotCanonical = errors.New("value is not in its shortest encoding")
-	// ErrRange says that a value is outside its field's range.
+	// ErrRange reports that a value is outside its field's range.
 	ErrRange = errors.New("value out of range")
-	// ErrFencePosition says that a fence is not the first item of its entry.
+	// ErrFencePosition reports that a fence is not the first item of its entry.
 	ErrFencePosition = errors.New("fence is not the first item")
-	// ErrNotAlone says that an item that must be its entry's only one is not.
+	// ErrNotAlone reports that an item that must be alone shares its entry with others.
 	ErrNotAlone = errors.New("item must be the only one in its entry")
-	// ErrTooLarge says that an entry is longer than MaxBytes.
+	// ErrTooLarge reports that an entry is longer than MaxBytes.
 	ErrTooLarge = errors.New("entry exceeds the size limit")
-	// ErrNoItems says that an entry holds no item.
+	// ErrNoItems reports that an entry holds no item.
 	ErrNoItems = errors.New("entry has no items")
 )
 
-// VersionError is returned for an entry of a format version that this program
+// VersionError is returned for an entry of a format version that this binary
 // or the shard's level does not know.
 type VersionError struct {
 	Version uint8 // as found in the entry

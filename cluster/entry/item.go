@@ -5,7 +5,7 @@ import (
 	"math"
 )
 
-// Kind says what an item of an entry is. The numbers are part of the format.
+// Kind identifies the type of an item. The values are part of the format.
 type Kind uint8
 
 // The item kinds of format version 1.
@@ -32,7 +32,7 @@ var kindNames = [...]string{
 	KindPrepare: "prepare", KindImport: "import", KindForgetAborted: "forget aborted",
 }
 
-// String returns the kind in words.
+// String returns the kind as text.
 func (k Kind) String() string {
 	if int(k) < len(kindNames) && kindNames[k] != "" {
 		return kindNames[k]
@@ -40,27 +40,26 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// Item is one control item that [Builder.Add] accepts. Appends have a method
-// of their own because they are the hot path.
+// Item is a control item that [Builder.Add] accepts. Appends have their own method because they are
+// the hot path.
 type Item interface {
 	kind() Kind
 	check() error
 	appendBody(dst []byte) []byte
 }
 
-// AppendFlags modify how the machine judges an append.
+// AppendFlags modify how the state machine validates an append.
 type AppendFlags uint8
 
 const (
-	// FlagStrictSequence refuses a first batch of an unknown producer unless its
-	// sequence is 0. The leader sets it if it has refused an earlier batch that will
-	// come again, and for clients that bump their epoch with each transaction (KIP-890,
-	// transactions version 2); without it any first sequence is accepted (KIP-360).
+	// FlagStrictSequence rejects the first batch of an unknown producer unless its sequence is 0.
+	// The leader sets it after rejecting an earlier batch that the client will retry, and for
+	// clients that bump their epoch with each transaction (KIP-890, transactions version 2).
+	// Without it, any first sequence is accepted (KIP-360).
 	FlagStrictSequence AppendFlags = 1 << iota
-	// FlagGuard refuses a batch that would open a transaction unless the last
-	// marker of its producer in this partition has the ordinal Append.Guard:
-	// a marker that passed after the leader verified the transaction with the
-	// coordinator makes that verification worthless (rule R23).
+	// FlagGuard rejects a batch that would open a transaction unless Append.Guard identifies the
+	// producer's last marker in this partition. A marker applied after the leader verified the
+	// transaction with the coordinator invalidates that verification (R23).
 	FlagGuard
 
 	appendFlagsKnown = FlagStrictSequence | FlagGuard
@@ -70,11 +69,11 @@ const (
 type Append struct {
 	Partition uint64
 	Flags     AppendFlags
-	Guard     uint64 // expected ordinal of the producer's last marker; with FlagGuard only
+	Guard     uint64 // with FlagGuard: the last marker's end offset, or its ordinal below shardfsm.TxnLevel
 	Batch     []byte // exactly one record batch of magic 2, validated by the leader
 }
 
-// Fence starts the run (term, run) of its entry's header (rule R1). It is the
+// Fence starts the run (term, run) of its entry's header (R1). It is the
 // first item of an entry with sequence 0.
 type Fence struct{}
 
@@ -82,25 +81,24 @@ type Fence struct{}
 type Open struct {
 	Partition   uint64
 	StartOffset int64  // first offset of an empty log, or the first offset that the moved log still has
-	EpochBase   int32  // of the partition's assignment to this shard (rule R2)
-	State       []byte // a sealed partition's encoded state when it has moved here (rule R17), else empty
+	EpochBase   int32  // of the partition's assignment to this shard (R2)
+	State       []byte // a sealed partition's encoded state when it has moved here (R17), else empty
 }
 
 // CloseForever as Close.EpochBase tombstones a partition against every later
 // Open: the partition was deleted, not moved away.
 const CloseForever int32 = math.MaxInt32
 
-// Close forgets a partition and tombstones its id (rule R6): every Open with
-// an epoch base up to EpochBase is refused from then on. A Close whose epoch
-// base is below the partition's has no effect: the decision behind it is older
-// than the assignment.
+// Close removes a partition and tombstones its id (R6): every later Open with an epoch base up to
+// EpochBase is rejected. A Close whose epoch base is below the partition's has no effect, because
+// it was decided before the current assignment.
 type Close struct {
 	Partition uint64
 	EpochBase int32
 }
 
 // AdvanceLogStart moves a partition's log start forward: the result of
-// retention or DeleteRecords, evaluated by the leader (rule R5).
+// retention or DeleteRecords, evaluated by the leader (R5).
 type AdvanceLogStart struct {
 	Partition uint64
 	Offset    int64
@@ -113,33 +111,33 @@ type ExpireProducers struct {
 	BeforeMs  int64
 }
 
-// Seal fixes a partition's end and state before it moves away (rule R17).
+// Seal fixes a partition's end and state before it moves away (R17).
 type Seal struct {
 	Partition uint64
 	EpochBase int32 // must be the partition's: a late Seal must not hit a later assignment
-	// For is the partition's id in the shard it moves to. Each move has another
-	// one and they ascend, so that what belongs to an earlier move is told apart.
+	// For is the partition's id in the destination shard. Each move uses a new, higher id, which
+	// distinguishes items of an earlier move.
 	For uint64
 }
 
-// Unseal takes a Seal back whose move was given up.
+// Unseal reverts the Seal of an aborted move.
 type Unseal struct {
 	Partition uint64
 	EpochBase int32 // must be the partition's
 	For       uint64
 }
 
-// Prepare makes a partition on this shard that takes the records of a partition
-// of another shard (rule R17). It can be neither read nor written to until an
-// Open with the other's state. Repeating it has no effect.
+// Prepare creates a partition on this shard that imports the records of a partition from another
+// shard (R17). It cannot be read or written until an Open brings the source's state. Repeating it
+// has no effect.
 type Prepare struct {
 	Partition   uint64
 	StartOffset int64 // of the first record to come
 	EpochBase   int32 // of the assignment to this shard as known now; Open may raise it
 }
 
-// Import carries one record batch of a partition that moves here, with the
-// offset and leader epoch that it has: exactly the next one.
+// Import carries one record batch of a partition that is moving here, with its original offset and
+// leader epoch. It must be exactly the next batch.
 type Import struct {
 	Partition uint64
 	Batch     []byte
@@ -151,19 +149,19 @@ type Marker struct {
 	ProducerID       int64
 	ProducerEpoch    int16
 	CoordinatorEpoch int32
-	Ordinal          uint64 // counts the transactions of a transactional id from 1 (rule R22); 0 = unnumbered, an admin abort
+	Ordinal          uint64 // counts the transactions of a transactional id from 1 (R22); 0 = unnumbered, an admin abort
 	Commit           bool   // false aborts
 }
 
-// ForgetAborted drops the rows of the aborted transactions whose markers lie below an offset:
-// compaction has removed their records where the partition is led.
+// ForgetAborted drops the index rows of aborted transactions whose markers are below an offset. The
+// leader proposes it after compaction has removed their records from its log.
 type ForgetAborted struct {
 	Partition uint64
 	Below     int64
 }
 
-// SetLevel raises the shard's behaviour level (rule R5). It is alone in its
-// entry, so that a program that does not know the level can stop before it.
+// SetLevel raises the shard's feature level (R5). It is alone in its entry, so that a binary that
+// does not support the level can stop before it.
 type SetLevel struct {
 	Level uint32
 }

@@ -5,10 +5,9 @@ import (
 	"math"
 )
 
-// Reader takes fields off the front of a buffer and accepts each value only in
-// its one canonical encoding. The first failure sticks, and every later field
-// reads as zero, so that a decoder checks Err once, at its end. It allocates
-// nothing. The records of the shard's state machine are read with it too.
+// Reader consumes fields from a buffer and accepts only canonical encodings. The first failure is
+// sticky and every later field reads as zero, so a decoder checks Err once at the end. It does not
+// allocate. Package shardfsm also uses it for its records.
 type Reader struct {
 	buf []byte
 	err error
@@ -96,15 +95,14 @@ func (r *Reader) Int32() int32 { return int32(r.UpTo(math.MaxInt32)) }
 // Int16 reads a varint that is a non-negative int16.
 func (r *Reader) Int16() int16 { return int16(r.UpTo(math.MaxInt16)) }
 
-// Count reads the number of elements that follow, each of which takes at least
-// size bytes: more than the buffer can hold is refused before anything is
-// allocated for them.
+// Count reads the number of elements that follow, each of at least size bytes. It rejects a count
+// that the buffer cannot hold before anything is allocated for it.
 func (r *Reader) Count(size int) int {
 	return int(r.UpTo(uint64(len(r.buf) / size)))
 }
 
-// Bytes reads a length and that many bytes, which alias the buffer. Their
-// capacity ends with them, so that no append reaches what follows.
+// Bytes reads a length and that many bytes, which alias the buffer. Their capacity is clipped, so
+// that an append cannot overwrite what follows.
 func (r *Reader) Bytes() []byte {
 	n := r.Uvarint()
 	if n > uint64(len(r.buf)) {

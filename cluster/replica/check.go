@@ -8,10 +8,10 @@ import (
 	"chronik/wal/vfs"
 )
 
-// These functions serve tools that work on a stopped node. root is its directory for replicas.
+// These functions serve tools that work on a stopped node. root is the node's replica directory.
 
-// CheckCheckpoint returns an error for which [IsCorrupt] holds if a replica's checkpoint is corrupt,
-// or older than the write-ahead log can bridge.
+// CheckCheckpoint returns an error that satisfies [IsCorrupt] if a replica's checkpoint is corrupt,
+// or too old for the write-ahead log to continue from it.
 func CheckCheckpoint(fsys vfs.FS, log Log, root string, shardID, replicaID uint64) error {
 	dir := Dir(root, shardID, replicaID)
 	_, image, err := checkpoint.Open(fsys, filepath.Join(dir, "checkpoint"))

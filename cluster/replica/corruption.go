@@ -9,15 +9,15 @@ import (
 	"chronik/wal/checkpoint"
 )
 
-// IsCorrupt tells if an error of Load says that files of the replica are damaged or missing, which
-// is beyond repair without another replica.
+// IsCorrupt reports whether an error of Load means that the replica's files are corrupt or missing.
+// Repairing that requires another replica.
 func IsCorrupt(err error) bool {
 	_, damaged := errors.AsType[*checkpoint.CorruptionError](err)
 	return damaged || errors.Is(err, wal.ErrNotRetained)
 }
 
-// reaches tells if the write-ahead log goes on where the checkpoint in dir ends, or a snapshot that
-// has yet to be installed. If not, a file of the checkpoint is missing.
+// reaches checks that the write-ahead log, or a snapshot that has yet to be installed, continues
+// from the checkpoint in dir. If neither does, a checkpoint file is missing.
 func reaches(log Log, staged func(shardID, replicaID uint64) bool, shardID, replicaID uint64, dir string, index uint64) (err error) {
 	switch rec := log.Snapshot(shardID, replicaID); {
 	case settled(rec, index) >= rec.Index || rec.Installed && (staged == nil || staged(shardID, replicaID)):

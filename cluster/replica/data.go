@@ -23,18 +23,16 @@ import (
 	"chronik/wal/vfs"
 )
 
-// Sink receives the results of applied entries on the apply goroutine, in
-// order. The logs' views are published before. res and all it points to are
-// valid during the call only, except batches' bytes, which are immutable.
-// live is false while the replica catches up with what it knew before a
-// restart.
+// Sink receives the results of applied entries, in order, on the apply goroutine. The logs' views
+// are published first. res and everything it references are valid only during the call, except the
+// batches' bytes, which are immutable.
 type Sink interface {
 	Applied(index uint64, res *shardfsm.Result)
-	// Flush ends a run of Applied calls that Raft delivered together.
+	// Flush marks the end of the Applied calls that Raft delivered together.
 	Flush()
-	// Restored tells that the state was replaced by another replica's, which
-	// is ahead: what lies between was never given to Applied. partitions are
-	// those that are open now. It is called beside no other method.
+	// Restored reports that the state was replaced by a snapshot from another replica. The entries
+	// in between are never passed to Applied. partitions lists the partitions that are open now.
+	// Restored is never called concurrently with another method.
 	Restored(partitions []uint64)
 }
 
@@ -46,20 +44,20 @@ type DataOptions struct {
 	// s<shard>/r<replica> below it.
 	Dir string
 	Log Log
-	// Staged tells Load if Raft still holds the last snapshot for the replica to recover from; if
-	// not, the checkpoint must have all that it brought. Without it, Raft is taken to.
+	// Staged reports whether Raft still holds the replica's last installed snapshot. If not, Load
+	// requires the checkpoint to cover that snapshot. nil means that Raft holds it.
 	Staged  func(shardID, replicaID uint64) bool
 	Partlog partlog.Options // FS and Dir are set by Open
 	Sink    Sink
-	// MaxLevel is the highest level that the machine follows; 0 means this
-	// program's. Tests plant others.
+	// MaxLevel is the highest feature level that the state machine supports; 0 means this binary's.
+	// Tests override it.
 	MaxLevel uint32
-	// CheckpointBytes is how much is applied before CheckpointDue is called;
-	// 0 means 256 MiB. A sixteenth of it is enough while the node's tail memory
-	// is as full as partlog.FlushShare.
+	// CheckpointBytes is the number of bytes applied before CheckpointDue is called; 0 means 256
+	// MiB. One sixteenth of it is enough while the node's tail memory is filled to
+	// partlog.FlushShare.
 	CheckpointBytes int64
-	// CheckpointDue is called on the apply goroutine when a checkpoint should
-	// be taken soon; it must only hand the value over.
+	// CheckpointDue is called on the apply goroutine when a checkpoint should be taken soon. It
+	// must only pass the request on.
 	CheckpointDue func(shardID uint64)
 	// Fatal reports an error after which the replica's storage cannot be
 	// trusted; the process must acknowledge nothing more and exit.
@@ -72,16 +70,16 @@ type Data struct {
 	opts DataOptions
 	dir  string
 
-	mu           sync.Mutex // apply against capture
+	mu           sync.Mutex // excludes apply while state is captured
 	machine      *shardfsm.Machine
 	store        *partlog.Store
 	result       shardfsm.Result
 	index        uint64 // last applied
-	neverStarted bool   // its log is empty, see LoadNew
+	neverStarted bool   // Raft has never started it, see LoadNew
 	sinceCkpt    int64  // bytes applied since the last capture
 	dueReported  bool
 	digests      digests
-	recovering   bool // from a snapshot, or given up doing so: no checkpoint
+	recovering   bool // snapshot recovery is running or was aborted: no checkpoints
 
 	ckptMu sync.Mutex // one checkpoint at a time; taken before mu
 	ckpt   *checkpoint.Store
@@ -113,12 +111,11 @@ func NewData(opts DataOptions) *Data {
 	}
 }
 
-// Load opens the checkpoint and the partition logs and checks what it reads of
-// them. Who starts the replica calls it before Raft does, because Raft meets an
-// error of Open with a panic; Open calls it if nobody did. It is not
-// goroutine-safe. Errors: *checkpoint.CorruptionError,
-// *checkpoint.VersionError, *partlog.VersionError, wal.ErrNotRetained if a file of the
-// checkpoint is missing, and those of decoding and of the file system.
+// Load opens the checkpoint and the partition logs and validates what it reads. Call it before
+// starting the replica, because Raft panics if Open fails; Open calls it if needed. It is not
+// goroutine-safe. Errors: *checkpoint.CorruptionError, *checkpoint.VersionError,
+// *partlog.VersionError, wal.ErrNotRetained if a checkpoint file is missing, and decoding and file
+// system errors.
 func (d *Data) Load() error {
 	if d.store != nil {
 		return nil
@@ -129,8 +126,9 @@ func (d *Data) Load() error {
 	return nil
 }
 
-// LoadNew loads a replica that Raft has not started yet. It may begin with the files of a former
-// one, which are the beginning of what it is to hold. If they are of no use, it begins without.
+// LoadNew loads a replica that Raft has not started yet. It may start from the files of a previous
+// replica, which hold a prefix of the shard's history. If those are unusable, it removes them and
+// starts empty.
 func (d *Data) LoadNew() error {
 	d.neverStarted = true
 	err := d.Load()
@@ -169,8 +167,8 @@ func (d *Data) load() error {
 			return fmt.Errorf("checkpoint in %s at index %d: %w", d.dir, image.Index, err)
 		}
 	}
-	// Opening the partition logs deletes what the checkpoint does not know, and cuts the rest: they
-	// may only be touched once it is known that all belong together.
+	// Opening the partition logs deletes files that the checkpoint does not know and truncates the
+	// rest. Do that only after verifying that checkpoint and write-ahead log belong together.
 	if err := reaches(d.opts.Log, d.opts.Staged, d.opts.ShardID, d.opts.ReplicaID, d.dir, image.Index); err != nil {
 		return err
 	}
@@ -186,12 +184,11 @@ func (d *Data) load() error {
 	return nil
 }
 
-// Open implements raft.StateMachine: it loads the replica and applies the
-// write-ahead log up to Raft's last snapshot record. If that record is of a
-// snapshot that was received and never recovered from, the log has nothing
-// between the two, and the state stays that of the checkpoint. Its only error
-// is that stop was closed: any other goes to DataOptions.Fatal, and Open waits
-// for the end of the process or for stop.
+// Open implements raft.StateMachine. It loads the replica and replays the write-ahead log up to
+// Raft's last snapshot record. If that snapshot was received but never recovered from, the log has
+// no entries between the two, and the state remains that of the checkpoint. Open returns an error
+// only when stop is closed. It passes any other error to DataOptions.Fatal and then waits for stop
+// or for the process to exit.
 func (d *Data) Open(stop <-chan struct{}) (uint64, error) {
 	err := d.Load()
 	if err == nil {
@@ -208,8 +205,8 @@ func (d *Data) Open(stop <-chan struct{}) (uint64, error) {
 	d.applied.Store(d.index)
 	close(d.opened)
 	if last := d.opts.Log.LastIndex(d.opts.ShardID, d.opts.ReplicaID); last < d.index && (last > 0 || d.neverStarted) {
-		// It began with the files of a former replica, and its own log is not that far
-		// yet: Apply passes over what comes before the index.
+		// The replica started from a previous replica's files, and its own log has not reached
+		// their index yet. Apply skips the entries up to that index.
 		return d.opts.Log.Snapshot(d.opts.ShardID, d.opts.ReplicaID).Index, nil
 	}
 	return d.index, nil
@@ -231,8 +228,8 @@ func (d *Data) restore(image *checkpoint.Image) error {
 	return d.machine.Restore(image.Records[shardRecord], maps.All(image.Records))
 }
 
-// durable lists what the checkpoint says of each partition's log: everything
-// below its next offset had been made durable before.
+// durable returns the checkpoint's description of each partition log. Everything below a
+// partition's next offset was durable before the checkpoint.
 func (d *Data) durable() []partlog.Durable {
 	var out []partlog.Durable
 	for _, id := range d.machine.IDs() {
@@ -242,7 +239,7 @@ func (d *Data) durable() []partlog.Durable {
 	return out
 }
 
-// durableOf returns what a partition's state says of its log.
+// durableOf describes a partition's log from its state.
 func durableOf(id uint64, p shardfsm.Partition) partlog.Durable {
 	epochs := make([]partlog.EpochStart, 0, len(p.Epochs()))
 	for _, e := range p.Epochs() {
@@ -254,8 +251,8 @@ func durableOf(id uint64, p shardfsm.Partition) partlog.Durable {
 	}
 }
 
-// replay applies the log from the checkpoint to Raft's last snapshot record.
-// Raft itself delivers what lies behind it.
+// replay applies the log from the checkpoint to Raft's last snapshot record. Raft delivers the
+// later entries itself.
 func (d *Data) replay(stop <-chan struct{}) error {
 	low := d.index + 1
 	rec := d.opts.Log.Snapshot(d.opts.ShardID, d.opts.ReplicaID)
@@ -304,9 +301,9 @@ func (d *Data) Apply(entries []raft.Entry) {
 	}
 }
 
-// checkpointDue tells if the replica has applied enough for a checkpoint. The less
-// often it writes one the better: a burst of records passes before the disk gets
-// them a second time.
+// checkpointDue reports whether the replica has applied enough for a checkpoint. Infrequent
+// checkpoints are better: a burst of records can pass before the disk has to write them a second
+// time.
 func (d *Data) checkpointDue() bool {
 	if d.sinceCkpt >= d.opts.CheckpointBytes {
 		return true
@@ -319,7 +316,7 @@ func (d *Data) apply(index uint64, cmd []byte) {
 	d.digests.passed(d.index, index, d.machine.Digest())
 	d.machine.Apply(index, cmd, &d.result)
 	if d.result.Outcome == shardfsm.Halted {
-		// What it cannot follow must not count as applied.
+		// An unsupported entry must not count as applied.
 		Halt(d.opts.Fatal, fmt.Errorf("shard %d: index %d: %w", d.opts.ShardID, index, d.result.Err))
 	}
 	d.index = index
@@ -335,7 +332,7 @@ func (d *Data) apply(index uint64, cmd []byte) {
 	d.opts.Sink.Applied(index, &d.result)
 }
 
-// perform does to the logs what an item's result says.
+// perform applies an item's result to the partition logs.
 func (d *Data) perform(it *shardfsm.ItemResult) error {
 	if !it.Changed {
 		return nil
@@ -344,7 +341,7 @@ func (d *Data) perform(it *shardfsm.ItemResult) error {
 	switch {
 	case it.Kind == entry.KindClose:
 		if l != nil {
-			d.sinceCkpt += l.View().KnownBytes() // their space comes back with a checkpoint
+			d.sinceCkpt += l.View().KnownBytes() // a checkpoint frees their disk space
 		}
 		d.store.Drop(it.Partition)
 		return nil
@@ -375,8 +372,8 @@ func (d *Data) perform(it *shardfsm.ItemResult) error {
 	return nil
 }
 
-// settle gives a log what the state in an Open says. Of records that were gone before
-// they could be imported the log has no epochs of its own.
+// settle updates a log from the state in an Open. The log has no epochs of its own for records that
+// were deleted before they could be imported.
 func (d *Data) settle(l *partlog.Log, it *shardfsm.ItemResult) error {
 	p, ok := d.machine.Partition(it.Partition)
 	if !ok {
@@ -384,14 +381,14 @@ func (d *Data) settle(l *partlog.Log, it *shardfsm.ItemResult) error {
 	}
 	state := durableOf(it.Partition, p)
 	state.LogStart, state.End, state.StableEnd = it.LogStart, it.NextOffset, it.LastStable
-	// What comes behind the Open in its entry is in the machine already.
+	// The state machine has already applied the items after the Open in this entry.
 	state.Epochs = slices.DeleteFunc(state.Epochs, func(e partlog.EpochStart) bool { return e.Start >= it.NextOffset })
 	later, _ := slices.BinarySearchFunc(state.Aborted, it.NextOffset, func(a batch.AbortedTxn, end int64) int { return cmp.Compare(a.LastOffset, end) })
 	state.Aborted = state.Aborted[:later]
 	return l.Settle(state)
 }
 
-// noteSealed tells the logs which partitions are sealed, and which are not any more.
+// noteSealed copies each partition's sealed flag to its log.
 func (d *Data) noteSealed() {
 	for _, id := range d.machine.IDs() {
 		if l := d.store.Log(id); l != nil {
@@ -420,9 +417,8 @@ func (d *Data) ReplicaID() uint64 { return d.opts.ReplicaID }
 // Applied returns the index of the last applied entry.
 func (d *Data) Applied() uint64 { return d.applied.Load() }
 
-// IsOpen tells if the partition is open in the machine as of now, with that epoch
-// base or a higher one; false while it is on its way here and while the replica
-// itself is being opened. Goroutine-safe.
+// IsOpen reports whether the partition is currently open with at least that epoch base. It returns
+// false while the partition is importing and while the replica is opening. Goroutine-safe.
 func (d *Data) IsOpen(partition uint64, epochBase int32) bool {
 	select {
 	case <-d.opened:
@@ -435,8 +431,7 @@ func (d *Data) IsOpen(partition uint64, epochBase int32) bool {
 	return ok && !p.Importing() && p.EpochBase() >= epochBase
 }
 
-// Level returns what the shard may do (R5), 0 while the replica is being opened.
-// Goroutine-safe.
+// Level returns the shard's feature level (R5), or 0 while the replica is opening. Goroutine-safe.
 func (d *Data) Level() uint32 {
 	select {
 	case <-d.opened:
@@ -448,7 +443,7 @@ func (d *Data) Level() uint32 {
 	return d.machine.Level()
 }
 
-// Damaged returns the ids of partitions in whose files damage was found.
+// Damaged returns the ids of partitions in which corruption was found.
 func (d *Data) Damaged() []uint64 {
 	select {
 	case <-d.opened:
@@ -458,8 +453,9 @@ func (d *Data) Damaged() []uint64 {
 	}
 }
 
-// IdleLimit tells up to when the shard's producers may be forgotten, see
-// [shardfsm.Machine.IdleLimit]. It looks at all producers beside no apply: ask rarely.
+// IdleLimit returns the time before which the shard's producers may be expired; see
+// [shardfsm.Machine.IdleLimit]. It scans all producers and blocks apply meanwhile, so call it
+// rarely.
 func (d *Data) IdleLimit(beforeMs, latestMs int64, keep int) (int64, bool) {
 	select {
 	case <-d.opened:
@@ -471,10 +467,10 @@ func (d *Data) IdleLimit(beforeMs, latestMs int64, keep int) (int64, bool) {
 	return d.machine.IdleLimit(beforeMs, latestMs, keep)
 }
 
-// Checkpoint makes the present state durable, lets the write-ahead log go
-// below it and returns its index, or 0 while the state is being replaced. It
-// blocks for the time that takes, beside applies. An error is fatal for the node
-// (R12), unless the disk [IsRetryable] something: then the next one tries again.
+// Checkpoint makes the current state durable, allows the write-ahead log to release the entries up
+// to it, and returns its index. It returns 0 while the state is being replaced. It blocks on the
+// disk while applies continue. An error is fatal for the node (R12) unless it satisfies
+// [IsRetryable]; the next checkpoint then tries again.
 func (d *Data) Checkpoint(ctx context.Context) (uint64, error) {
 	select {
 	case <-d.opened:
@@ -496,13 +492,12 @@ func (d *Data) Checkpoint(ctx context.Context) (uint64, error) {
 	}
 	if durable := d.ckptIndex.Load(); d.index == durable {
 		d.mu.Unlock()
-		return durable, nil // not d.index, which may move on already
+		return durable, nil // not d.index, which may already have advanced
 	}
 	index := d.index
 	full := d.missed || d.ckpt.WantFull()
-	// The capture takes the changes off the machine's list. If it does not
-	// become durable, for example because the node is stopping, a later delta
-	// would lack them.
+	// Capturing clears the state machine's dirty list. If this capture does not become durable, for
+	// example because the node is stopping, a later delta would lack those changes.
 	d.missed = true
 	records := d.capture(full)
 	flush := d.store.BeginFlush()
@@ -541,10 +536,9 @@ func (d *Data) isRecovering() bool {
 	return d.recovering
 }
 
-// Sync implements raft.StateMachine. Applied entries are in the log, so there
-// is nothing to do, except after a snapshot was installed whose state the
-// replica had already: the log lacks what came before it, and only a
-// checkpoint has it then.
+// Sync implements raft.StateMachine. Applied entries are in the log, so there is normally nothing
+// to do. The exception is an installed snapshot whose state the replica already had: the log then
+// lacks the earlier entries, and only a checkpoint preserves them.
 func (d *Data) Sync() error {
 	rec := d.opts.Log.Snapshot(d.opts.ShardID, d.opts.ReplicaID)
 	if !rec.Installed || d.ckptIndex.Load() >= rec.Index {
@@ -560,8 +554,8 @@ func (d *Data) Sync() error {
 	return nil
 }
 
-// Close implements raft.StateMachine. Raft ends a replica that was removed at any
-// time: a checkpoint under way is waited for, later ones do nothing.
+// Close implements raft.StateMachine. Raft may close a removed replica at any time. Close waits for
+// a checkpoint in progress, and later checkpoints do nothing.
 func (d *Data) Close() error {
 	d.ckptMu.Lock()
 	defer d.ckptMu.Unlock()

@@ -6,20 +6,20 @@ import (
 	"chronik/cluster/shardfsm"
 )
 
-// Held is what a replica has of a partition.
+// Held is the status of a partition in a replica.
 type Held uint8
 
 // The values of Held.
 const (
 	Nothing   Held = iota
-	Importing      // on its way here (R17)
+	Importing      // moving here (R17)
 	Open
 )
 
 // Holding describes a partition in a replica.
 type Holding struct {
 	Held      Held
-	End       int64 // offset behind its last record
+	End       int64 // offset after its last record
 	EpochBase int32
 	Epoch     int32 // leader epoch in the present term (R2)
 }
@@ -27,7 +27,7 @@ type Holding struct {
 // Term returns the shard's Raft term at the time of the holding.
 func (h Holding) Term() uint64 { return uint64(h.Epoch - h.EpochBase) } //nolint:gosec // never negative (R2)
 
-// Holding tells what the replica has of a partition as of now. Goroutine-safe.
+// Holding returns the current status of a partition in this replica. Goroutine-safe.
 func (d *Data) Holding(partition uint64) Holding {
 	if !d.isOpened() {
 		return Holding{}
@@ -45,7 +45,7 @@ func (d *Data) Holding(partition uint64) Holding {
 	return h
 }
 
-// Moved is a sealed partition as the shard that it moves to must know it.
+// Moved describes a sealed partition for its destination shard.
 type Moved struct {
 	State []byte // for entry.Open
 	Start int64  // log start offset
@@ -53,8 +53,8 @@ type Moved struct {
 	Epoch int32 // leader epoch in the present term (R2)
 }
 
-// Moved returns the state of a partition that is sealed to become the partition
-// as; false if it is not. Goroutine-safe.
+// Moved returns the state of a partition that is sealed for a move to the id as, or false if it is
+// not. Goroutine-safe.
 func (d *Data) Moved(partition, as uint64) (Moved, bool) {
 	if !d.isOpened() {
 		return Moved{}, false
@@ -69,8 +69,8 @@ func (d *Data) Moved(partition, as uint64) (Moved, bool) {
 	return Moved{State: state, Start: p.LogStart(), End: p.NextOffset(), Epoch: p.LeaderEpoch()}, true
 }
 
-// Sealed returns the partitions that wait for their move. It looks at all of
-// them beside no apply. Goroutine-safe.
+// Sealed returns the partitions that are sealed for a move. It scans all partitions and blocks
+// apply meanwhile. Goroutine-safe.
 func (d *Data) Sealed() []shardfsm.Sealed {
 	if !d.isOpened() {
 		return nil
@@ -89,7 +89,7 @@ func (d *Data) isOpened() bool {
 	}
 }
 
-// arrived returns those of the partitions that are not on their way here.
+// arrived returns ids without the partitions that are still importing.
 func (d *Data) arrived(ids []uint64) []uint64 {
 	return slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool {
 		p, ok := d.machine.Partition(id)

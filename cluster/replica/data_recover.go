@@ -17,24 +17,24 @@ import (
 
 // RecoverFromSnapshot implements raft.StateMachine.
 //
-// What the replica holds of a partition is a prefix of its log, so that the snapshot
-// may contain only the rest ([Data.Held]). Where it contains all, because retention or
-// compaction have passed the end of the prefix meanwhile, or it is damaged, the log
-// begins anew. The machine changes at the end, and one full checkpoint makes everything
-// durable; until then a crash leads back to the last checkpoint, cut logs, and the same
-// snapshot again. No checkpoint is written in between.
+// The replica holds a prefix of each partition's log, so the snapshot may contain only the rest
+// ([Data.Held]). If the snapshot contains the whole log, because retention or compaction has passed
+// the end of the prefix or the prefix is corrupt, the local log is replaced. The state machine is
+// swapped last, and one full checkpoint makes everything durable. Until then, a crash leads back to
+// the last checkpoint, with truncated logs, and the same snapshot is recovered again. No checkpoint
+// is written in between.
 func (d *Data) RecoverFromSnapshot(r io.Reader, stop <-chan struct{}) error {
 	d.mu.Lock()
-	d.recovering = true // Checkpoint keeps away, and is not waited for by others
+	d.recovering = true // Checkpoint returns early instead of blocking its callers
 	d.mu.Unlock()
 	d.ckptMu.Lock()
 	defer d.ckptMu.Unlock()
 	err := d.recover(r, stop)
 	if err != nil && !errors.Is(err, raft.ErrStopped) {
-		// Raft must not go on without the state.
+		// Raft must not continue without the state.
 		Halt(d.opts.Fatal, fmt.Errorf("shard %d: recover from a snapshot: %w", d.opts.ShardID, err))
 	}
-	return err // after ErrStopped nothing follows but Close
+	return err // only Close follows ErrStopped
 }
 
 func (d *Data) recover(r io.Reader, stop <-chan struct{}) error {
@@ -56,7 +56,7 @@ func (d *Data) recover(r io.Reader, stop <-chan struct{}) error {
 	d.machine, d.digests = f.machine, digests{}
 	d.index = d.settled(in.head.index)
 	d.sinceCkpt, d.dueReported = 0, false
-	d.missed = true // the next checkpoint, if this one is not written, is full
+	d.missed = true // if this checkpoint fails, the next one is full
 	d.noteSealed()
 	d.mu.Unlock()
 	if err := d.saveAll(ctx); err != nil {
@@ -72,7 +72,7 @@ func (d *Data) recover(r io.Reader, stop <-chan struct{}) error {
 	return nil
 }
 
-// saveAll makes the whole state durable, which does not change meanwhile.
+// saveAll makes the whole state durable. The state must not change meanwhile.
 func (d *Data) saveAll(ctx context.Context) error {
 	return AwaitSpace(ctx, &d.opts.Logger, func() error {
 		d.mu.Lock()
@@ -83,7 +83,7 @@ func (d *Data) saveAll(ctx context.Context) error {
 	})
 }
 
-// stopped returns ErrStopped for an error that comes of being stopped.
+// stopped converts an error caused by cancellation into ErrStopped.
 func stopped(ctx context.Context, err error) error {
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 		return raft.ErrStopped
@@ -91,7 +91,7 @@ func stopped(ctx context.Context, err error) error {
 	return err
 }
 
-// whileOpen returns a context that ends when stop is closed.
+// whileOpen returns a context that is canceled when stop is closed.
 func whileOpen(stop <-chan struct{}) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
@@ -104,14 +104,14 @@ func whileOpen(stop <-chan struct{}) (context.Context, context.CancelFunc) {
 	return ctx, cancel
 }
 
-// settled returns the index that a state at index stands for: an installed
-// snapshot may tell that no command lies between the two. Entries below it are
-// not in the log any more.
+// settled returns the effective index of a state at index. An installed snapshot may show that no
+// command lies between that index and its own; the entries up to the snapshot are no longer in the
+// log.
 func (d *Data) settled(index uint64) uint64 {
 	return settled(d.opts.Log.Snapshot(d.opts.ShardID, d.opts.ReplicaID), index)
 }
 
-// filling is the recovery under way.
+// filling is a snapshot recovery in progress.
 type filling struct {
 	d       *Data
 	in      *snapshotReader
@@ -157,7 +157,7 @@ func (f *filling) run(ctx context.Context) error {
 	return f.settle()
 }
 
-// restore reads the records and returns the section behind them.
+// restore reads the record sections and returns the section after them.
 func (f *filling) restore() (section, error) {
 	records := make(map[uint64][]byte)
 	for {
@@ -179,9 +179,9 @@ func (f *filling) restore() (section, error) {
 	}
 }
 
-// releaseDropped lets go of dropped partitions that the snapshot has: their
-// ids can be used again only after a checkpoint. The present state is good for
-// one: nothing was changed yet.
+// releaseDropped writes a checkpoint if the snapshot contains partitions that were dropped here,
+// because their ids can be reused only after one. The current state is valid for that: nothing has
+// been changed yet.
 func (f *filling) releaseDropped(ctx context.Context) error {
 	for _, id := range f.machine.IDs() {
 		if !f.d.store.Dropped(id) {
@@ -209,7 +209,7 @@ func (f *filling) take(s section) error {
 	}
 }
 
-// openLog decides what the local log of a partition is good for.
+// openLog decides whether to extend or replace the local log of a partition.
 func (f *filling) openLog(s *section) error {
 	first, end, err := s.log()
 	if err != nil {
@@ -233,11 +233,11 @@ func (f *filling) openLog(s *section) error {
 	return nil
 }
 
-// usable returns the partition's log if it is a prefix that reaches up to first
-// and not beyond end, and belongs to the same assignment. If the snapshot has the
-// whole log, the prefix must also be sound, else it is mended like others, and end
-// there: the tombstones of keys that are only here may have been compacted away, which
-// is a reason to send all of a log ([dataSnapshot.LeaveOut]).
+// usable returns the partition's log if it belongs to the same assignment and ends in [first, end].
+// If the snapshot contains the whole log, the local log must also be intact and end exactly at
+// first: compaction may have removed the tombstones for keys that exist only here, which is one
+// reason to send a whole log ([dataSnapshot.LeaveOut]). Otherwise a corrupt prefix is kept and
+// repaired like any other.
 func (f *filling) usable(id uint64, first, end int64, whole bool) *partlog.Log {
 	l := f.d.store.Log(id)
 	if l == nil {
@@ -258,7 +258,7 @@ func (f *filling) usable(id uint64, first, end int64, whole bool) *partlog.Log {
 	return l
 }
 
-// append adds the batches that the log has not got.
+// append appends the batches that the log lacks.
 func (f *filling) append(body []byte) error {
 	for len(body) > 0 {
 		b, rest, err := batch.Next(body)
@@ -279,29 +279,29 @@ func (f *filling) append(body []byte) error {
 	return nil
 }
 
-// add appends a batch that the log has not got.
+// add appends b unless the log already has it.
 func (f *filling) add(b batch.Batch) error {
 	have := f.log.View().HighWatermark()
 	switch {
 	case b.NextOffset() <= have:
 		return nil
 	case b.BaseOffset() < have && b.NumRecords() == 0:
-		// It took the place of batches that compaction had removed when the sender
-		// was filled itself. This log has the first of them.
+		// b replaced batches that had been compacted away when the sender itself received a
+		// snapshot. This log has the first of those batches.
 		return f.log.Append(batch.AppendFiller(nil, have, b.NextOffset()-1, b.LeaderEpoch()), have, b.LeaderEpoch())
 	}
 	f.bytes += int64(len(b))
 	return f.log.Append(b, b.BaseOffset(), b.LeaderEpoch())
 }
 
-// fill takes the place of offsets that compaction has removed on the sender: a
-// log grows without gaps. Each leader epoch gets its own, as if its batches were
-// still there: readers compare epochs with the table.
+// fill appends empty batches for offsets that compaction removed on the sender, because appends
+// must be contiguous. Each leader epoch gets its own filler, as if its batches were still there:
+// readers compare batch epochs with the epoch table.
 func (f *filling) fill(to int64, epoch int32) error {
 	p, _ := f.machine.Partition(f.id)
 	rows := p.Epochs()
 	for from := max(f.next, f.log.View().HighWatermark()); from < to; {
-		end, of := min(to, from+math.MaxInt32), epoch // as far as a batch reaches
+		end, of := min(to, from+math.MaxInt32), epoch // the most that one batch can cover
 		if len(rows) > 0 {
 			of = rows[0].Epoch
 		}
@@ -328,8 +328,8 @@ func (f *filling) closeLog() error {
 	return nil
 }
 
-// settle gives every log what the records say, and those without batches
-// their place.
+// settle updates every log from the restored state, and resets the logs of partitions without
+// batches to the right offset.
 func (f *filling) settle() error {
 	for _, id := range f.machine.IDs() {
 		p, _ := f.machine.Partition(id)

@@ -11,8 +11,8 @@ import (
 	"chronik/wal/partlog"
 )
 
-// dataSnapshot is the state of a data shard at one index: its records, and for
-// each partition the view of its log. It keeps the files that the views show.
+// dataSnapshot is the state of a data shard at one index: its records and a view of each
+// partition's log. It pins the files that the views refer to.
 type dataSnapshot struct {
 	d       *Data
 	index   uint64
@@ -27,7 +27,7 @@ type sentLog struct {
 	frozen    *partlog.Frozen
 	view      *partlog.View // of frozen
 	epochBase int32
-	from      int64 // the log start offset, or what the receiver holds up to there
+	from      int64 // the log start offset, or the end of what the receiver already has
 }
 
 var errNoLog = errors.New("partition has no log")
@@ -61,10 +61,10 @@ func (d *Data) records(ids []uint64) []checkpoint.Record {
 	return records
 }
 
-// Size implements raft.Snapshot. The captured views do not know the sizes of
-// files that nobody had looked at.
+// Size implements raft.Snapshot. It loads each log, because the captured views do not know the
+// sizes of files that had not been listed yet.
 func (s *dataSnapshot) Size() (n int64) {
-	for _, r := range s.records { // in their order, as Load may touch files: simulations repeat
+	for _, r := range s.records { // in a fixed order: Load may do I/O, and simulations must be deterministic
 		n += int64(len(r.Value))
 		if l := s.logs[r.Key]; l != nil && l.log.Load() == nil {
 			n += l.log.View().BytesFrom(l.from)
@@ -94,7 +94,7 @@ func (s *dataSnapshot) Save(w io.Writer, stop <-chan struct{}) error {
 		if err := s.saveLog(out, r.Key, stop); err != nil {
 			return err
 		}
-		delete(s.logs, r.Key) // its part of the tail may go
+		delete(s.logs, r.Key) // releases its part of the tail
 	}
 	return out.finish()
 }
@@ -142,10 +142,10 @@ func (s *dataSnapshot) saveLog(out *snapshotWriter, id uint64, stop <-chan struc
 	return nil
 }
 
-// readBytes is how much of a log is read at once.
+// readBytes is the size of one read from a log.
 const readBytes = 1 << 20
 
-// EndOf returns the offset behind the last of some whole batches.
+// EndOf returns the offset after the last of the whole batches in buf.
 func EndOf(buf []byte) (next int64, err error) {
 	for len(buf) > 0 {
 		var b batch.Batch

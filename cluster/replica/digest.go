@@ -9,26 +9,25 @@ import (
 )
 
 // Digest is a hash over everything that a shard's state machine did for the
-// entries below a Raft index (rule R5).
+// entries below a Raft index (R5).
 type Digest struct {
 	Index uint64 `msgpack:"index"`
 	Value uint64 `msgpack:"value"`
 }
 
 const (
-	// digestEvery is the distance of the indexes at which digests are kept. They
-	// are multiples of it, so that all replicas keep the same ones.
+	// digestEvery is the index interval between stored digests. The indexes are multiples of it, so
+	// all replicas store the same ones.
 	digestEvery = 64
-	// digestsKept bounds how far apart replicas may be to be compared.
+	// digestsKept bounds how far apart two replicas can be and still be compared.
 	digestsKept = 256
 )
 
-// digests are the last ones, by index.
+// digests is a ring of the most recent digests.
 type digests [digestsKept]Digest
 
-// passed notes the digest before an entry at index is applied, where the one
-// before it was at last: what lies between them is no entry of the machine, on
-// no replica.
+// passed records the digest before the entry at index is applied. last is the index of the previous
+// command; the entries between the two are not commands on any replica.
 func (d *digests) passed(last, index, value uint64) {
 	if at := index / digestEvery; at > last/digestEvery {
 		d[at%digestsKept] = Digest{Index: at * digestEvery, Value: value}
@@ -48,19 +47,17 @@ func (d *Data) Digests() []Digest {
 	return out
 }
 
-// divergedMark is a directory below the replica's: it is made in one step.
+// divergedMark is a directory inside the replica's directory, because mkdir is a single step.
 const divergedMark = "diverged"
 
-// SetDiverged notes, durably, that the replica's state differs from what most
-// others have: it must serve nothing any more, also after a restart. It blocks
-// on the disk. Any goroutine.
+// SetDiverged durably records that the replica's state differs from the majority's. The replica
+// must not serve anything afterwards, even after a restart. It blocks on the disk. Goroutine-safe.
 func (d *Data) SetDiverged() error {
 	d.diverged.Store(true)
 	return vfs.MkdirAllDurable(d.opts.FS, filepath.Join(d.dir, divergedMark))
 }
 
-// Diverged tells if the replica's state differs from what most others have.
-// Goroutine-safe.
+// Diverged reports whether the replica's state differs from the majority's. Goroutine-safe.
 func (d *Data) Diverged() bool { return d.diverged.Load() }
 
 // loadDiverged reads the mark.

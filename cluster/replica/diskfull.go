@@ -13,12 +13,12 @@ import (
 	"chronik/wal/vfs"
 )
 
-// IsDiskFull tells if a checkpoint failed only because the disk was full. An fsync that
-// failed is something else, whatever it says: what was written before may be lost (R12).
+// IsDiskFull reports whether a checkpoint failed only because the disk was full. A failed fsync
+// never qualifies, whatever its errno: earlier writes may be lost (R12).
 func IsDiskFull(err error) bool { return vfs.IsFull(err) && IsRetryable(err) }
 
-// IsRetryable tells if a checkpoint failed only because the disk did not do something. Nothing
-// was lost by that, and the next one may succeed.
+// IsRetryable reports whether a checkpoint failed with a file system error that lost no data, so
+// that the next checkpoint may succeed.
 func IsRetryable(err error) bool {
 	var unsynced *checkpoint.SyncError
 	var errno syscall.Errno
@@ -28,8 +28,9 @@ func IsRetryable(err error) bool {
 // diskFullPause is the time between two attempts on a full disk.
 const diskFullPause = time.Second
 
-// AwaitSpace repeats what the disk has no room for until it has, or ctx ends. Who ended the
-// node for it would have it end again at each start, and nobody could delete anything there.
+// AwaitSpace repeats try while it fails because the disk is full, until ctx is done. Exiting
+// instead would make the node exit again on every start, and its data could never be deleted to
+// free space.
 func AwaitSpace(ctx context.Context, log *zerolog.Logger, try func() error) error {
 	err := try()
 	if !IsDiskFull(err) {

@@ -1,29 +1,25 @@
-// Package replica joins the parts of one shard replica: the pure state
-// machine, the partition logs and the checkpoint, under Raft's apply stream.
+// Package replica implements the Raft state machine of one shard replica by combining a pure state
+// machine, the partition logs and a checkpoint store.
 //
-// [Data] replicates partitions: it runs cluster/shardfsm over the entries that
-// Raft has committed, does to the partition logs what the results say, and
-// hands the results to a [Sink]. [Meta] replicates the cluster's metadata with
-// cluster/metafsm and publishes immutable images.
+// [Data] replicates partitions. It runs cluster/shardfsm over committed entries, applies the
+// results to the partition logs and passes them to a [Sink]. [Meta] replicates the cluster metadata
+// with cluster/metafsm and publishes immutable images.
 //
 // # Recovery (R11)
 //
-// A checkpoint holds the complete state at one Raft index and names how far
-// each partition's log is durable. Open loads it, lets the logs cut off what
-// lies beyond, and applies the node's write-ahead log from there to at least
-// the index of Raft's last snapshot record. The write-ahead log is released
-// only below the checkpoint, so recovery costs its tail, whatever the number
-// of partitions.
+// A checkpoint holds the complete state at one Raft index and the offset up to which each partition
+// log is durable. Open loads it, truncates the logs to those offsets, and replays the node's
+// write-ahead log from there to at least the index of Raft's last snapshot record. The write-ahead
+// log is released only below the checkpoint, so the cost of recovery depends on the length of its
+// tail, not on the number of partitions.
 //
-// If Raft has received a snapshot beyond the checkpoint, Open returns the
-// checkpoint's state, and RecoverFromSnapshot follows with the snapshot's file,
-// now as after every later crash until a checkpoint at its index is durable.
-// stream.go draws the format.
+// If Raft has received a snapshot beyond the checkpoint, Open returns the checkpoint's state and
+// Raft then calls RecoverFromSnapshot. This repeats after every crash until a checkpoint at the
+// snapshot's index is durable. stream.go describes the snapshot format.
 //
-// # Goroutines
+// # Concurrency
 //
-// Apply runs on Raft's apply goroutine, Checkpoint on its caller's. A mutex
-// keeps an Apply and the capture of a checkpoint or snapshot apart; the writing itself
-// runs beside further applies. Readers use the logs' published views and take
-// no lock.
+// Apply runs on Raft's apply goroutine and Checkpoint on its caller's. A mutex excludes Apply while
+// a checkpoint or snapshot is captured; writing it runs concurrently with further applies. Readers
+// use the logs' published views and take no lock.
 package replica

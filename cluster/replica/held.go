@@ -7,15 +7,14 @@ import (
 	"chronik/wal/partlog"
 )
 
-// A replica that is to get a snapshot first tells what it holds of the
-// partitions (raft.StateMachine.Held), so that only the rest is sent:
+// Before a replica receives a snapshot, it reports which part of each partition it holds
+// (raft.StateMachine.Held), so that only the rest is sent:
 //
 //	| version 1 | (partition id | epoch base | log start | end) × n | crc 4 |
 //
-// The numbers are varints, the checksum is CRC-32C of what stands before it,
-// little-endian. end is that of the last checkpoint: a crash leaves at least as
-// much. What is committed is the same on all replicas, and the epoch base tells
-// an assignment of the partition to the shard from others.
+// The numbers are varints. The checksum is the little-endian CRC-32C of the preceding bytes. end is
+// the end in the last checkpoint, which survives a crash. Committed data is the same on all
+// replicas, and the epoch base distinguishes different assignments of the partition to the shard.
 const heldVersion = 1
 
 // held is what a replica holds of one partition.
@@ -24,8 +23,8 @@ type held struct {
 	logStart, end int64
 }
 
-// Held implements raft.StateMachine. Damaged partitions are left out; one whose
-// damage is found later is mended from its peers like any other.
+// Held implements raft.StateMachine. Corrupt partitions are left out. A partition whose corruption
+// is found later is repaired from its peers like any other.
 func (d *Data) Held() []byte {
 	type entry struct {
 		id        uint64
@@ -72,7 +71,7 @@ func sealHeld(b []byte) []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// parseHeld returns what Held described by partition, nil if it makes no sense.
+// parseHeld decodes the result of Held by partition. It returns nil for invalid input.
 func parseHeld(b []byte) map[uint64]held {
 	body := len(b) - crcBytes
 	if body < 1 || b[0] != heldVersion || crc32.Checksum(b[:body], castagnoli) != binary.LittleEndian.Uint32(b[body:]) {
@@ -101,7 +100,7 @@ func parseHeld(b []byte) map[uint64]held {
 // lacks is complete: a compacted part may have lost the tombstones of the receiver's keys (R24).
 func (s *dataSnapshot) LeaveOut(b []byte) {
 	all := parseHeld(b)
-	for _, r := range s.records { // in their order, as Load may touch files: simulations repeat
+	for _, r := range s.records { // in a fixed order: Load may do I/O, and simulations must be deterministic
 		l, h := s.logs[r.Key], all[r.Key]
 		if l == nil || h.epochBase != l.epochBase || h.logStart > l.view.LogStart() || h.end <= l.from || h.end > l.view.HighWatermark() {
 			continue

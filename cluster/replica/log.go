@@ -2,11 +2,11 @@ package replica
 
 import "chronik/wal"
 
-// Log is what a replica needs of the node's write-ahead log, in which Raft keeps
-// its entries. It is a *wal.LogStore, or a simulation's model of one.
+// Log is the part of the node's write-ahead log that a replica uses. It is a *wal.LogStore, or a
+// model of one in simulations.
 type Log interface {
-	// SetCheckpoint tells the index of the newest durable checkpoint: entries
-	// above it are kept (R11).
+	// SetCheckpoint records the index of the newest durable checkpoint. Entries above it are
+	// retained (R11).
 	SetCheckpoint(shardID, replicaID, index uint64)
 	// Snapshot returns the newest snapshot record.
 	Snapshot(shardID, replicaID uint64) wal.SnapshotRecord

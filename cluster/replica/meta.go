@@ -18,20 +18,19 @@ import (
 	"chronik/wal/vfs"
 )
 
-// proposalHeader precedes a metadata command in the log:
+// proposalHeader is the size of the header before a metadata command in the log:
 //
 //	0              8              16
 //	+--------------+--------------+-----------------+
 //	| origin u64   | id u64       | metafsm command |
 //	+--------------+--------------+-----------------+
 //
-// Integers are little-endian. origin is a random number of the proposing
-// process, id counts its proposals: together they lead a result back to the
-// one who waits for it. A proposal that comes twice takes effect once, and only
-// the first has a result.
+// Integers are little-endian. origin is a random id of the proposing process and id counts its
+// proposals; together they route a result to the waiting caller. A duplicate proposal takes effect
+// once, and only the first has a result.
 const proposalHeader = 16
 
-// EncodeProposal returns a metadata command as it is proposed.
+// EncodeProposal prefixes a metadata command with its proposal header.
 func EncodeProposal(origin, id uint64, cmd []byte) []byte {
 	b := make([]byte, proposalHeader, proposalHeader+len(cmd))
 	binary.LittleEndian.PutUint64(b, origin)
@@ -39,8 +38,7 @@ func EncodeProposal(origin, id uint64, cmd []byte) []byte {
 	return append(b, cmd...)
 }
 
-// DecodeProposal returns who proposed a metadata command, under which id, and
-// the command itself.
+// DecodeProposal returns the origin, id and command of a metadata proposal.
 func DecodeProposal(b []byte) (origin, id uint64, cmd metafsm.Command, err error) {
 	if len(b) < proposalHeader {
 		return 0, 0, nil, fmt.Errorf("metadata proposal of %d bytes: %w", len(b), metafsm.ErrMalformed)
@@ -58,12 +56,12 @@ type MetaOptions struct {
 	Staged             func(shardID, replicaID uint64) bool // as for [DataOptions]
 	// OnImage is called on the apply goroutine after the state changed.
 	OnImage func(*metafsm.Image)
-	// OnResult is called on the apply goroutine for each applied command,
-	// after OnImage was given a state that holds it: who waits for the result
-	// sees its effect.
+	// OnResult is called on the apply goroutine for each applied command, after OnImage has
+	// received a state that includes it. A caller that waits for the result therefore sees its
+	// effect.
 	OnResult func(origin, id uint64, res metafsm.Result)
-	// MaxLevel is the highest level that the machine follows; 0 means this
-	// program's. Tests plant others.
+	// MaxLevel is the highest feature level that the state machine supports; 0 means this binary's.
+	// Tests override it.
 	MaxLevel uint32
 	// CheckpointEntries is how many commands are applied before CheckpointDue
 	// is called; 0 means 10,000.
@@ -78,7 +76,7 @@ type Meta struct {
 	opts MetaOptions
 	dir  string
 
-	mu       sync.Mutex // apply against capture
+	mu       sync.Mutex // excludes apply while state is captured
 	machine  *metafsm.Machine
 	sessions *sessions
 
@@ -145,7 +143,7 @@ func (m *Meta) Load() error {
 	return nil
 }
 
-// Open implements raft.StateMachine; about errors see [Data.Open].
+// Open implements raft.StateMachine. See [Data.Open] for errors.
 func (m *Meta) Open(stop <-chan struct{}) (uint64, error) {
 	err := m.Load()
 	if err == nil {
@@ -208,7 +206,7 @@ func (m *Meta) apply(index uint64, cmd []byte) {
 	m.results = append(m.results, r)
 }
 
-// applyOnce applies a proposal unless it was applied before, and tells if it did.
+// applyOnce applies a proposal unless it is a duplicate, and reports whether it did.
 func (m *Meta) applyOnce(index uint64, cmd []byte) (r metaResult, first bool) {
 	if len(cmd) < proposalHeader {
 		if len(cmd) > 0 {
@@ -233,8 +231,8 @@ func (m *Meta) publish() {
 	m.results = m.results[:0]
 }
 
-// Checkpoint makes the present state durable and returns its Raft index. It
-// blocks, beside applies. About errors see [Data.Checkpoint].
+// Checkpoint makes the current state durable and returns its Raft index. It blocks on the disk
+// while applies continue. See [Data.Checkpoint] for errors.
 func (m *Meta) Checkpoint(context.Context) (uint64, error) {
 	if !m.opened.Load() {
 		return 0, nil

@@ -142,9 +142,9 @@ func (m *Meta) Sync() error {
 	return nil
 }
 
-// settled returns the index that a state at index stands for. Behind the last
-// command of an installed snapshot's state there is none up to the snapshot's
-// index, and the entries up to there are not in the log.
+// settled returns the effective index of a state at index. There is no command between the last one
+// in an installed snapshot's state and the snapshot's index, and the entries up to that index are
+// not in the log.
 func settled(rec wal.SnapshotRecord, index uint64) uint64 {
 	if rec.Installed && rec.StateIndex <= index && index < rec.Index {
 		return rec.Index

@@ -6,9 +6,9 @@ import (
 	"chronik/cluster/shardfsm"
 )
 
-// Producer tells what a partition knows of a producer as of now, which is nothing if it never
-// wrote there. It returns false if the partition is not open here, or if its shard cannot have
-// transactions yet. Goroutine-safe.
+// Producer returns a producer's current state in a partition, which is empty if it never wrote
+// there. It returns false if the partition is not open here or the shard's feature level does not
+// support transactions. Goroutine-safe.
 func (d *Data) Producer(partition uint64, id int64) (shardfsm.ProducerInfo, bool) {
 	if !d.isOpened() {
 		return shardfsm.ProducerInfo{}, false
@@ -23,7 +23,7 @@ func (d *Data) Producer(partition uint64, id int64) (shardfsm.ProducerInfo, bool
 	return info, true
 }
 
-// Producers returns what a partition knows of all its producers. Goroutine-safe.
+// Producers returns the state of all producers of a partition. Goroutine-safe.
 func (d *Data) Producers(partition uint64) []shardfsm.ProducerInfo {
 	if !d.isOpened() {
 		return nil
@@ -37,8 +37,8 @@ func (d *Data) Producers(partition uint64) []shardfsm.ProducerInfo {
 	return slices.Collect(p.Producers())
 }
 
-// OldestTxn returns the producer of a partition whose transaction began first of those that are
-// open, false if none is. Goroutine-safe.
+// OldestTxn returns the producer of a partition's oldest open transaction, or false if there is
+// none. Goroutine-safe.
 func (d *Data) OldestTxn(partition uint64) (shardfsm.ProducerInfo, bool) {
 	if !d.isOpened() {
 		return shardfsm.ProducerInfo{}, false

@@ -8,7 +8,7 @@ import (
 	"chronik/wal/partlog"
 )
 
-// Chunk is a piece of a partition's log for the shard that it moves to.
+// Chunk is a part of a moving partition's log, read for the destination shard.
 type Chunk struct {
 	// Batches are contiguous from the requested offset on: batches without records cover what
 	// compaction and retention have removed.
@@ -16,18 +16,18 @@ type Chunk struct {
 	First   int64 // base offset of the first batch that is left
 	End     int64 // of the log
 	Left    int64 // about how many bytes of records follow in the log
-	// Origin tells which chunks may be joined (R24). Releases before feature level 3 leave it empty.
+	// Origin determines which chunks may be joined (R24). Releases before feature level 3 leave it
+	// empty.
 	Origin partlog.Origin
 }
 
-// errMisaligned says that an offset lies inside a batch.
+// errMisaligned reports that an offset lies inside a batch.
 var errMisaligned = errors.New("offset is inside a batch")
 
-// Pull returns the part of a partition that begins at the offset from, which
-// must be the end of an earlier one: at least one batch, if there is one, and
-// about maxBytes. With from < 0 it returns no batches. All that it returns is
-// committed, on any replica. Errors: [errNoLog], those of partlog.View.Read.
-// Goroutine-safe.
+// Pull returns the chunk of a partition that starts at offset from, which must be the end of an
+// earlier chunk. It returns about maxBytes, and at least one batch if there is one. With from < 0
+// it returns no batches. Everything it returns is committed, on any replica. Errors: [errNoLog] and
+// those of partlog.View.Read. Goroutine-safe.
 func (d *Data) Pull(partition uint64, from int64, maxBytes int) (Chunk, error) {
 	l := d.Log(partition)
 	if l == nil {
@@ -43,7 +43,7 @@ func (d *Data) Pull(partition uint64, from int64, maxBytes int) (Chunk, error) {
 
 type puller struct {
 	v    *partlog.View
-	next int64 // offset behind what is in out
+	next int64 // offset after the batches in out
 	out  Chunk
 }
 
@@ -52,7 +52,7 @@ func (p *puller) run(maxBytes int) error {
 	start := max(p.next, v.LogStart())
 	p.out.First, p.out.End, p.out.Left = start, v.HighWatermark(), v.KnownBytes()
 	if p.next < 0 {
-		maxBytes = 1 // one batch tells where the log begins
+		maxBytes = 1 // one batch shows where the log starts
 	}
 	c, err := v.ReadChunk(min(start, p.out.End), p.out.End, maxBytes)
 	if err != nil {
@@ -74,7 +74,7 @@ func (p *puller) run(maxBytes int) error {
 	return nil
 }
 
-// add takes whole batches over.
+// add appends whole batches to the chunk.
 func (p *puller) add(buf []byte) error {
 	for len(buf) > 0 {
 		b, rest, err := batch.Next(buf)
@@ -88,8 +88,8 @@ func (p *puller) add(buf []byte) error {
 			p.out.Batches = append(p.out.Batches, b...)
 			p.next = b.NextOffset()
 		case b.NumRecords() == 0:
-			// It stands for batches that compaction has removed. The pull began on
-			// another replica, which still had the first of them.
+			// b is a filler for compacted batches. The pull started on another replica, which still
+			// had the first of them.
 			p.cover(b.NextOffset())
 		default:
 			return errMisaligned

@@ -14,14 +14,14 @@ import (
 	"chronik/wal/vfs"
 )
 
-// Rescue says how a replica becomes the first member of its shard's new
-// membership (R20).
+// Rescue describes how a replica becomes the first member of its shard's new membership after a
+// loss of quorum (R20).
 type Rescue struct {
 	Node     string // name of this node
 	From, To uint64 // replica ids, before and after
 }
 
-// stateOf returns what the log holds of a replica.
+// stateOf returns the summary of a replica's log.
 func stateOf(log *wal.LogStore, shardID, replicaID uint64) (wal.ReplicaState, error) {
 	states, err := log.States()
 	if err != nil {
@@ -35,11 +35,11 @@ func stateOf(log *wal.LogStore, shardID, replicaID uint64) (wal.ReplicaState, er
 	return wal.ReplicaState{}, fmt.Errorf("the write-ahead log has no replica %d of shard %d", replicaID, shardID)
 }
 
-// RescueData gives a replica of a data or coordination shard its new id: its
-// whole log is applied, committed or not, since who could tell is gone; a
-// checkpoint holds that; segments stay where they are. opts is for the replica
-// as it was, of which nothing runs; its Log is set to log. It blocks. After a crash anywhere it is to
-// be called again with the same arguments and goes on.
+// RescueData gives a replica of a data or coordination shard its new id. It applies the whole log,
+// committed or not, because the replicas that could tell are lost, and writes a checkpoint.
+// Segments are not copied. opts describes the old replica, which must be stopped; its Log is set to
+// log. RescueData blocks. After a crash at any point, calling it again with the same arguments
+// resumes it.
 func RescueData(ctx context.Context, log *wal.LogStore, opts DataOptions, r Rescue) error {
 	opts.Log = log
 	shard := opts.ShardID
@@ -67,8 +67,8 @@ func RescueData(ctx context.Context, log *wal.LogStore, opts DataOptions, r Resc
 			return err
 		}
 	}
-	// Nodes without a replica believe the leader that was announced with the highest
-	// term (R9). Those that are lost may have elected one without this replica.
+	// Nodes without a replica trust the leader announced with the highest term (R9). The lost
+	// replicas may have elected a leader without this one.
 	err = raft.Rewrite(log, raft.Rewritten{
 		ShardID: shard, ReplicaID: r.To, Node: r.Node,
 		Index: max(state.LastIndex, 1), Term: max(state.Term, state.LastTerm) + metafsm.RecoverRaise,
@@ -87,7 +87,7 @@ func exists(fsys vfs.FS, path string) (bool, error) {
 	return err == nil, err
 }
 
-// settleData applies a replica's log up to its last entry and makes that durable.
+// settleData applies a replica's whole log and writes a checkpoint.
 func settleData(ctx context.Context, opts DataOptions, last uint64) (err error) {
 	d := NewData(opts)
 	if err := d.Load(); err != nil {
@@ -115,17 +115,16 @@ func settleData(ctx context.Context, opts DataOptions, last uint64) (err error) 
 		return fmt.Errorf("shard %d: replay: %w", opts.ShardID, err)
 	}
 	d.index = max(d.index, 1)
-	d.missed = true // a full image: the directory gets another name
+	d.missed = true // a full checkpoint: the directory is about to be renamed
 	_, err = d.Checkpoint(ctx)
 	return err
 }
 
-// RescueMeta writes the metadata under a new replica id, beside what the replica
-// has, which stays as it is: the whole log applied, committed or not, and then the
-// changes, each at an index of its own. The caller makes it count by starting
-// the node with the new id. opts is for the replica as it is. It returns the
-// metadata as they are written. Nothing of the replica may run. After a crash it
-// can be called again.
+// RescueMeta writes the metadata under a new replica id and leaves the old replica unchanged. It
+// applies the whole log, committed or not, and then each of the changes at its own index. The
+// result takes effect when the caller starts the node with the new id. opts describes the old
+// replica, which must be stopped. RescueMeta returns the metadata that it wrote. It can be called
+// again after a crash.
 func RescueMeta(log *wal.LogStore, opts MetaOptions, r Rescue, changes ...metafsm.Command) (*metafsm.Image, error) {
 	m, state, err := settleMeta(log, opts, r.From)
 	if err != nil {
@@ -163,8 +162,8 @@ func RescueMeta(log *wal.LogStore, opts MetaOptions, r Rescue, changes ...metafs
 	})
 }
 
-// SurveyMeta returns the metadata that a replica would have if all of its log
-// counted, without changing anything. Nothing of it may run.
+// SurveyMeta returns the metadata that a replica would have if its whole log were committed,
+// without changing anything. The replica must be stopped.
 func SurveyMeta(log *wal.LogStore, opts MetaOptions) (*metafsm.Image, error) {
 	m, _, err := settleMeta(log, opts, opts.ReplicaID)
 	if err != nil {

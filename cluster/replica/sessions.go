@@ -5,24 +5,23 @@ import (
 	"fmt"
 )
 
-// sessions remembers which proposals of which process were applied, so that a
-// proposal whose outcome is unknown can be proposed again under its number and
-// takes effect once (Raft thesis 6.3). It is part of the replicated state: the
-// same entries give the same answers on every replica.
+// sessions records which proposals of each process were applied. A proposal with an unknown outcome
+// can then be repeated under the same id and takes effect once (Raft thesis 6.3). It is replicated
+// state: the same entries give the same results on every replica.
 type sessions struct {
 	byOrigin map[uint64]*session
 }
 
 const (
-	// sessionWindow is how far a process's oldest unresolved proposal may lie
-	// behind its newest. Older ones count as applied.
+	// sessionWindow is how far a process's oldest unresolved proposal may lag its newest. Older
+	// ones count as applied.
 	sessionWindow = 128
-	// maxSessions bounds the processes that are remembered. The one that has
-	// proposed nothing for longest is forgotten: it is gone.
+	// maxSessions bounds the number of tracked processes. The one that has been idle longest is
+	// assumed to have exited and is evicted.
 	maxSessions = 256
 )
 
-// session is one process. Bit i of applied tells of proposal last-i.
+// session tracks one process. Bit i of applied is set if proposal last-i was applied.
 type session struct {
 	last    uint64
 	applied [sessionWindow / 64]uint64
@@ -31,8 +30,8 @@ type session struct {
 
 func newSessions() *sessions { return &sessions{byOrigin: make(map[uint64]*session)} }
 
-// first notes that proposal id of origin is applied by the entry at index. It
-// returns false if it was before.
+// first records that the entry at index applies proposal id of origin. It returns false if the
+// proposal was applied before.
 func (s *sessions) first(origin, id, index uint64) bool {
 	x := s.byOrigin[origin]
 	if x == nil {
@@ -70,7 +69,7 @@ func (s *sessions) makeRoom() {
 	}
 	var oldest uint64
 	for origin, x := range s.byOrigin {
-		// Entries have distinct indexes, so the order of the map does not show.
+		// Entries have distinct indexes, so map order does not affect the result.
 		if o := s.byOrigin[oldest]; o == nil || x.index < o.index {
 			oldest = origin
 		}

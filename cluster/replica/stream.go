@@ -13,7 +13,7 @@ import (
 
 // A snapshot is what a replica sends to one that is far behind. It is a header
 // and sections back to back; numbers are little-endian, checksums CRC-32C of
-// all that stands before them in their part.
+// the preceding bytes of the header or section.
 //
 //	 0           8     10    11  12         20        28     36      40
 //	+-----------+-----+------+---+----------+---------+------+-------+
@@ -21,7 +21,7 @@ import (
 //	+-----------+-----+------+---+----------+---------+------+-------+
 //
 // kind is 1 for a data and 2 for a metadata shard. index is the Raft index of
-// the state, size about how many bytes follow.
+// the state, size the approximate number of bytes that follow.
 //
 //	 0      1    4        8      16          16+length
 //	+------+----+--------+------+-----------+-----+
@@ -33,13 +33,13 @@ import (
 //	1 record   key 0: the shard's record; else a partition id and its record,
 //	           as in a checkpoint; the shard's comes first
 //	2 log      a partition id; body: base offset of the first batch, end, u64;
-//	           what lies between the log start offset and there the receiver has
+//	           the receiver already has the offsets below the first batch
 //	3 batches  the same partition's; body: whole record batches
 //	4 end      key: number of sections before
 //
-// Logs follow in any order, each with all of its batches behind it. A
-// partition whose log is empty has none. Of the metadata, there are records
-// with the keys of its checkpoint, and the end.
+// Logs follow in any order, each followed by its batches. A
+// partition whose log is empty has none. A metadata snapshot has records
+// with the keys of its checkpoint, and the end section.
 const (
 	snapshotVersion     = 1
 	snapshotHeaderBytes = 40
@@ -55,7 +55,7 @@ const (
 	sectionEnd     = 4
 
 	// maxSectionBytes is a checkpoint's bound for a record, and far above what
-	// is read of a log at once.
+	// is read from a log in one piece.
 	maxSectionBytes = 1 << 30
 	logBodyBytes    = 16
 )
@@ -70,7 +70,7 @@ var (
 	// ErrSnapshotDamaged marks a snapshot that does not parse, or whose parts
 	// contradict each other.
 	ErrSnapshotDamaged = errors.New("snapshot is corrupt")
-	// ErrSnapshotVersion marks a snapshot in a format that a newer program
+	// ErrSnapshotVersion marks a snapshot in a format that a newer binary
 	// wrote.
 	ErrSnapshotVersion = errors.New("unsupported snapshot version")
 )
@@ -189,8 +189,8 @@ func (r *snapshotReader) expect(kind uint8, shard uint64) error {
 	return nil
 }
 
-// damaged reports a snapshot that is not what it should be. An end of the input
-// is one that comes too early: io.EOF is for the end section.
+// damaged returns an error for a corrupt snapshot. It converts io.EOF to io.ErrUnexpectedEOF,
+// because io.EOF is reserved for the end section.
 func damaged(what string, err error) error {
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
@@ -198,7 +198,7 @@ func damaged(what string, err error) error {
 	return fmt.Errorf("%w: %s: %w", ErrSnapshotDamaged, what, err)
 }
 
-// next reads a section. Behind the end section it returns io.EOF.
+// next reads a section. At the end section it returns io.EOF.
 func (r *snapshotReader) next() (section, error) {
 	var b [sectionHeaderBytes]byte
 	what := fmt.Sprintf("section %d", r.sections)
@@ -210,7 +210,7 @@ func (r *snapshotReader) next() (section, error) {
 	if length > maxSectionBytes || b[1] != 0 || b[2] != 0 || b[3] != 0 {
 		return section{}, damaged(what, fmt.Errorf("invalid section header (length %d)", length))
 	}
-	r.body.Reset() // grows as bytes come, not on the word of the length
+	r.body.Reset() // grows as bytes arrive; the length is not trusted
 	if _, err := io.CopyN(&r.body, r.in, int64(length)+crcBytes); err != nil {
 		return section{}, damaged(what, err)
 	}

@@ -13,7 +13,7 @@ const noTimestamp int64 = -1
 // batchMagic is the only record batch format we store.
 const batchMagic = 2
 
-// applyAppend assigns offsets to one batch, or refuses it.
+// applyAppend assigns offsets to one batch, or rejects it.
 func (m *Machine) applyAppend(a *entry.Append, res *ItemResult) {
 	p := m.writable(a.Partition, res)
 	if p == nil {
@@ -63,9 +63,8 @@ func (m *Machine) noteProducer(p *partition, b batch.Batch, appendMs int64) {
 	}
 }
 
-// wellFormed tells if the bytes are one data batch whose header makes sense.
-// The leader has validated the batch and the log has a checksum, so this only
-// keeps the machine total: whatever it is given, replicas agree.
+// wellFormed reports whether b is one data batch with a valid header. The leader has validated the
+// batch and the log has a checksum, so this check only ensures that replicas agree on any input.
 func wellFormed(b batch.Batch) bool {
 	if len(b) < batch.HeaderSize || b.Magic() != batchMagic || b.Size() != len(b) ||
 		b.LastOffsetDelta() < 0 || b.IsControl() {
@@ -77,9 +76,9 @@ func wellFormed(b batch.Batch) bool {
 	return b.ProducerEpoch() >= 0 && b.BaseSequence() >= noSequence
 }
 
-// judge decides by Kafka's rules (KIP-98, KIP-360, KIP-890) if a batch may be
-// appended, without changing anything. s is the producer's state, nil if there
-// is none. For a duplicate it returns what was remembered of the original.
+// judge decides by Kafka's rules (KIP-98, KIP-360, KIP-890) whether a batch may be appended,
+// without changing anything. s is the producer's state, or nil. For a duplicate it also returns the
+// original batch's metadata.
 func (m *Machine) judge(s *producer, b batch.Batch, a *entry.Append) (Code, *seenBatch) {
 	switch {
 	case b.ProducerID() < 0:
@@ -105,8 +104,8 @@ func (m *Machine) judge(s *producer, b batch.Batch, a *entry.Append) (Code, *see
 	return CodeOK, nil
 }
 
-// judgeUnknown judges a batch of a producer without state: it is new, or its
-// state has expired, so any sequence may come first (KIP-360).
+// judgeUnknown validates a batch from a producer without state. The producer is new or its state
+// has expired, so any sequence may come first (KIP-360).
 func judgeUnknown(b batch.Batch, flags entry.AppendFlags, guard uint64) Code {
 	if flags&entry.FlagStrictSequence != 0 && b.BaseSequence() > 0 {
 		return CodeOutOfOrderSequence

@@ -11,7 +11,7 @@ import (
 	"chronik/cluster/entry"
 )
 
-// RecordVersionError says that a record was written by a newer program.
+// RecordVersionError reports that a record was written by a newer binary.
 type RecordVersionError struct {
 	Record  string // "shard" or "partition"
 	Version uint8
@@ -23,7 +23,7 @@ func (e *RecordVersionError) Error() string {
 	return fmt.Sprintf("%s record has version %d, this binary supports up to %d", e.Record, e.Version, e.Max)
 }
 
-// RecordError says that a record's bytes are damaged.
+// RecordError reports that a record's bytes are corrupt.
 type RecordError struct {
 	Record string // "shard" or "partition"
 	Err    error
@@ -35,17 +35,15 @@ func (e *RecordError) Error() string { return fmt.Sprintf("%s record: %v", e.Rec
 // Unwrap returns the cause: [ErrInconsistent] or one of package entry's.
 func (e *RecordError) Unwrap() error { return e.Err }
 
-// ErrInconsistent says that a record's inconsistent values.
+// ErrInconsistent reports that a record's inconsistent values.
 var ErrInconsistent = errors.New("inconsistent values")
 
-// Restore replaces the machine's state by an encoded one: the record of
-// EncodeShard and those of EncodePartition for every partition that was open,
-// in any order. Key 0 is skipped, so a checkpoint's records can be given as
-// they are. Nothing is dirty afterwards.
+// Restore replaces the machine's state with an encoded one: the record from EncodeShard and the
+// records from EncodePartition for every open partition, in any order. Key 0 is skipped, so a
+// checkpoint's records can be passed directly. Nothing is dirty afterwards.
 //
-// Errors are *[RecordVersionError], *[LevelError] (both: run a newer program)
-// and *[RecordError] (damage); the machine is then as it was. The records are
-// not kept.
+// Errors are *[RecordVersionError] and *[LevelError], which require a newer binary, and
+// *[RecordError] for corruption. On error the machine is unchanged. The records are not retained.
 func (m *Machine) Restore(shard []byte, partitions iter.Seq2[uint64, []byte]) error {
 	fresh, count, err := decodeShard(shard, m.max)
 	if err != nil {
@@ -81,7 +79,7 @@ func (m *Machine) Restore(shard []byte, partitions iter.Seq2[uint64, []byte]) er
 	return nil
 }
 
-// restoreHint bounds what is allocated on the word of a count alone.
+// restoreHint bounds what is preallocated based on an unverified count.
 const restoreHint = 1 << 16
 
 func decodeShard(record []byte, limit uint32) (m *Machine, partitions int, err error) {
@@ -220,7 +218,7 @@ func decodeProducers(r *entry.Reader, p *partition, version byte) {
 		return
 	}
 	t := &producerTable{ids: make([]int64, 0, n), states: make([]*producer, 0, n)}
-	var chunk []producer // states come in small chunks: an expired one does not pin them all
+	var chunk []producer // allocated in small chunks, so that one state does not pin the memory of all
 	id := int64(0)
 	for i := range n {
 		step := int64(r.UpTo(uint64(math.MaxInt64 - id)))

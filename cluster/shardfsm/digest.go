@@ -7,10 +7,9 @@ import (
 	"chronik/protocol/batch"
 )
 
-// chain is a running hash over everything a machine did: each entry's index
-// and outcome, each item's result, and the checksum of each batch appended. It
-// costs a few multiplications per item, and it differs from the first item on
-// that two replicas did not answer alike.
+// chain is a running hash over everything a machine did: each entry's index and outcome, each
+// item's result, and the checksum of each appended batch. It costs a few multiplications per item.
+// The hashes of two replicas differ from the first item on which their results differ.
 type chain uint64
 
 const (
@@ -57,13 +56,12 @@ func (c *chain) item(res *ItemResult) {
 }
 
 // Digest returns a hash over everything the machine has done. Replicas that
-// applied the same entries have equal digests at equal applied index (rule R5);
+// applied the same entries have equal digests at equal applied index (R5);
 // a restored machine continues the digest of the one it was encoded from.
 func (m *Machine) Digest() uint64 { return uint64(m.chain) }
 
-// StateDigest returns a hash over the complete state as it is now. Unlike
-// Digest it costs one encoding of the whole shard; it tells if a state was
-// damaged after the fact.
+// StateDigest returns a hash over the complete current state. Unlike Digest, it encodes the whole
+// shard, and it detects state that was corrupted after it was applied.
 func (m *Machine) StateDigest() uint64 {
 	var c chain
 	buf := m.EncodeShard(nil)

@@ -1,22 +1,18 @@
-// Package shardfsm is the replicated state machine of a data shard: what each
-// of its partitions holds, who may append to it, and in which order.
+// Package shardfsm is the replicated state machine of a data shard. It tracks the offsets, leader
+// epochs, producers and transactions of each partition.
 //
-// A [Machine] applies the entries of its shard's Raft log (package entry) one
-// by one. It assigns offsets and leader epochs, keeps runs in order (rule R1),
-// judges idempotent producers (R4) and transactions (R22), opens, seals and
-// closes partitions (R6, R17), and answers each item with what the partition's
-// log must append and what the client is told. It stores no records: those
-// belong to the partition logs.
+// A [Machine] applies the entries of its shard's Raft log (package entry) one at a time. It assigns
+// offsets and leader epochs, enforces the order of each leader's entries (R1), validates idempotent
+// producers (R4) and transactions (R22), and opens, seals and closes partitions (R6, R17). The
+// result of each item says what the partition log must append and what to return to the client. The
+// machine stores no records; the partition logs do.
 //
-// The machine is a pure function of the entries it was given. It has no clock,
-// no randomness, no I/O, no goroutine and no logger, and nothing depends on
-// the order of a map. Two machines that applied the same entries have the same
-// [Machine.Digest] and encode to the same bytes; so has one that was restored
-// from an encoding in between.
+// The machine is a pure function of its entries. It has no clock, randomness, I/O, goroutines or
+// logger, and nothing depends on map order. Two machines that applied the same entries have the
+// same [Machine.Digest] and encode to the same bytes, even if one was restored from an encoding in
+// between.
 //
-// A machine belongs to one goroutine, the shard's apply goroutine. Nothing in
-// this package may be called from another one, the read-only accessors
-// included. Two things may be handed to readers on other goroutines, because
-// the machine never changes them after it has returned them: the slices of
-// [Partition.Epochs] and of [Partition.Aborted].
+// A machine belongs to the shard's apply goroutine. No method, including the read-only accessors,
+// may be called concurrently with another. The slices returned by [Partition.Epochs] and
+// [Partition.Aborted] are never modified and may be shared with other goroutines.
 package shardfsm

@@ -5,9 +5,8 @@ import (
 	"slices"
 )
 
-// Versions of the two records. They are independent of the entry format and of
-// the level: a program reads every version up to its own and writes the newest
-// that the level allows.
+// Versions of the two records. They are numbered independently of the entry format and the feature
+// level. A binary reads every version up to its own and writes the newest that the level allows.
 const (
 	shardRecordVersion     = 2 // 1 below tombsLevel
 	partitionRecordVersion = 2 // 1 unless a producer's last marker is known, which begins at TxnLevel
@@ -17,8 +16,8 @@ const (
 const (
 	partitionSealed    = 1
 	partitionImporting = 2
-	partitionNamed     = 4 // sealed, and for which id is told
-	partitionForgot    = 8 // aborted transactions were forgotten, which begins at TxnLevel
+	partitionNamed     = 4 // sealed, and the destination id follows
+	partitionForgot    = 8 // aborted transactions were forgotten; only from TxnLevel on
 )
 
 // EncodeShard appends the shard-wide record to dst: everything except the

@@ -6,9 +6,8 @@ import (
 	"chronik/cluster/entry"
 )
 
-// applyOpen makes a partition writable (rule R6). The reconciler proposes it
-// until it sees the partition, so every repetition is answered OK. An Open with
-// a state ends an import (rule R17).
+// applyOpen makes a partition writable (R6). The reconciler proposes it until it sees the
+// partition, so every repetition succeeds. An Open with a state completes an import (R17).
 func (m *Machine) applyOpen(o entry.Open, res *ItemResult) {
 	res.Partition = o.Partition
 	if p := m.parts[o.Partition]; p != nil {
@@ -19,7 +18,7 @@ func (m *Machine) applyOpen(o entry.Open, res *ItemResult) {
 		res.Code = CodeClosed
 		return
 	}
-	if len(o.State) > 0 { // without its records
+	if len(o.State) > 0 { // a state without imported records
 		res.Code = CodeInvalidState
 		return
 	}
@@ -29,8 +28,8 @@ func (m *Machine) applyOpen(o entry.Open, res *ItemResult) {
 	m.changed(p, res)
 }
 
-// reopen handles an Open of an open partition: a higher epoch base is a repair
-// (rule R20), the same one a repetition.
+// reopen handles an Open of an existing partition. A higher epoch base comes from a recovery (R20);
+// an equal one is a repetition.
 func (m *Machine) reopen(p *partition, o entry.Open, res *ItemResult) {
 	switch {
 	case o.EpochBase < p.epochBase:
@@ -43,7 +42,7 @@ func (m *Machine) reopen(p *partition, o entry.Open, res *ItemResult) {
 	}
 }
 
-// applyClose forgets a partition and tombstones its id (rule R6).
+// applyClose forgets a partition and tombstones its id (R6).
 func (m *Machine) applyClose(c entry.Close, res *ItemResult) {
 	res.Partition = c.Partition
 	p := m.parts[c.Partition]
@@ -75,9 +74,9 @@ func (m *Machine) insert(p *partition) {
 	m.ids = slices.Insert(m.ids, i, p.id)
 }
 
-// applySeal seals or unseals (rule R17). The epoch base must be the
-// assignment's, so that a late proposal does not hit a later assignment, and
-// what an earlier move has left behind changes nothing about a later one.
+// applySeal seals or unseals a partition (R17). The epoch base must match the assignment's, so that
+// a late proposal cannot affect a later assignment. Items left over from an earlier move do not
+// affect a later move.
 func (m *Machine) applySeal(s entry.Seal, sealed bool, res *ItemResult) {
 	p := m.lookup(s.Partition, res)
 	switch {
@@ -98,7 +97,7 @@ func (m *Machine) applySeal(s entry.Seal, sealed bool, res *ItemResult) {
 	}
 }
 
-// countSealed notes that a partition is sealed or not from now on.
+// countSealed updates the count of sealed partitions before p's flag changes.
 func (m *Machine) countSealed(p *partition, sealed bool) {
 	if p.sealed {
 		m.sealed--
@@ -122,8 +121,8 @@ func (m *Machine) applyAdvance(a entry.AdvanceLogStart, res *ItemResult) {
 	}
 }
 
-// applyExpire forgets idle producers. A producer that wrote after the leader
-// had decided is newer than the limit and stays.
+// applyExpire removes idle producers. A producer that wrote after the leader chose the limit is
+// newer than the limit and stays.
 func (m *Machine) applyExpire(e entry.ExpireProducers, res *ItemResult) {
 	if e.Partition != 0 {
 		if p := m.writable(e.Partition, res); p != nil {
@@ -138,13 +137,13 @@ func (m *Machine) applyExpire(e entry.ExpireProducers, res *ItemResult) {
 	}
 }
 
-// IdleLimit returns the limit for an ExpireProducers item for the whole shard, false if
-// it would change nothing. It is beforeMs, or a later one, up to latestMs, if more than keep
-// producers wrote since: those that were silent for longest go first.
+// IdleLimit returns the limit for a shard-wide ExpireProducers item, or false if the item would
+// change nothing. The limit is beforeMs. If more than keep producers would remain, it is raised, up
+// to latestMs, so that the longest idle producers expire first.
 func (m *Machine) IdleLimit(beforeMs, latestMs int64, keep int) (int64, bool) {
 	const steps = 64
 	step := (latestMs-beforeMs)/steps + 1
-	var silent [steps]int // producers that can go, by when they wrote last
+	var silent [steps]int // expirable producers, by time of last write
 	idle, stay := 0, 0
 	for _, id := range m.ids {
 		p := m.parts[id]
@@ -180,9 +179,8 @@ func (m *Machine) expire(p *partition, beforeMs int64, res *ItemResult) {
 	m.changed(p, res)
 }
 
-// applyLevel raises the level (rule R5). Levels above this program's do not get
-// here: they halt the machine, because going on would diverge from replicas
-// that know them.
+// applyLevel raises the feature level (R5). Levels that this binary does not support never get
+// here: they halt the machine, because continuing would diverge from replicas that support them.
 func (m *Machine) applyLevel(level uint32, res *ItemResult) {
 	switch {
 	case level < m.level:

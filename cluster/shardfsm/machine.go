@@ -10,20 +10,20 @@ import (
 	"chronik/wal/invariant"
 )
 
-// Levels of behaviour (rule R5). A change of what Apply does gets the next
-// number and applies only from the SetLevel that names it.
+// Feature levels (R5). A change to the behavior of Apply gets the next level and takes effect only
+// after the SetLevel item for it.
 const (
 	// FirstLevel is where every shard begins.
 	FirstLevel uint32 = 1
-	// MaxLevel is the highest level that this program supports. Until a release has it,
-	// every further change belongs to it.
+	// MaxLevel is the highest level that this binary supports. Until it is released, further
+	// changes join this level.
 	MaxLevel uint32 = 4
 )
 
-// LevelError says that a shard's level is above what this program supports.
+// LevelError reports that a shard's level is above what this binary supports.
 type LevelError struct {
 	Level uint32 // the shard's
-	Max   uint32 // this program's
+	Max   uint32 // this binary's
 }
 
 // Error names both levels.
@@ -31,20 +31,19 @@ func (e *LevelError) Error() string {
 	return fmt.Sprintf("shard is at feature level %d, this binary supports up to %d: use a newer chronik", e.Level, e.Max)
 }
 
-// Machine is the state of one data shard. See the package comment for who may
-// use it.
+// Machine is the state of one data shard. See the package comment for concurrency rules.
 type Machine struct {
 	shardID uint64
 	level   uint32
-	max     uint32 // the highest level it follows
+	max     uint32 // the highest level it supports
 	applied uint64 // Raft index of the last entry given to Apply
 	pos     Position
-	timeMs  int64 // the largest leader time seen (rule R5)
+	timeMs  int64 // the largest leader time seen (R5)
 	chain   chain
 
 	parts  map[uint64]*partition
 	ids    []uint64        // keys of parts, ascending
-	tombs  map[uint64]tomb // closed ids (rule R6)
+	tombs  map[uint64]tomb // closed ids (R6)
 	sealed int             // how many are sealed
 	dirty  []uint64        // ids changed since the last TakeDirty; may hold an id twice
 	halted error
@@ -53,8 +52,8 @@ type Machine struct {
 // New returns the machine of a shard that has applied nothing.
 func New(shardID uint64) *Machine { return NewUpTo(shardID, MaxLevel) }
 
-// NewUpTo is New for a program that supports the levels up to max. Programs use
-// New; tests plant older and newer ones.
+// NewUpTo is like New, with support for levels up to max only. Tests use it to simulate older and
+// newer binaries.
 func NewUpTo(shardID uint64, max uint32) *Machine {
 	return &Machine{
 		shardID: shardID, level: FirstLevel, max: max,
@@ -65,13 +64,13 @@ func NewUpTo(shardID uint64, max uint32) *Machine {
 // ShardID returns the shard's id.
 func (m *Machine) ShardID() uint64 { return m.shardID }
 
-// Level returns the shard's behaviour level.
+// Level returns the shard's feature level.
 func (m *Machine) Level() uint32 { return m.level }
 
 // Applied returns the Raft index of the last entry given to Apply.
 func (m *Machine) Applied() uint64 { return m.applied }
 
-// Position returns the last applied position (rule R1).
+// Position returns the last applied position (R1).
 func (m *Machine) Position() Position { return m.pos }
 
 // TimeMs returns the machine's time: the largest leader time it has seen, in
@@ -91,13 +90,12 @@ func (m *Machine) Partition(id uint64) (Partition, bool) {
 	return Partition{p: p, term: m.pos.Term}, p != nil
 }
 
-// Apply applies the entry cmd at a Raft index and describes the outcome in out,
-// which is reused. Indexes ascend; those of entries that are not the shard's
-// (configuration changes) are left out on every replica alike. cmd is neither
-// changed nor kept, but out aliases it.
+// Apply applies the entry cmd at a Raft index and stores the outcome in out, which is reused.
+// Indexes must ascend; every replica skips the same non-command entries (configuration changes).
+// cmd is neither modified nor retained, but out aliases it.
 //
-// Apply never fails: whatever it cannot apply it refuses as a whole, on every
-// replica in the same way. The one exception is Halted, see there.
+// Apply never fails. It rejects an entry that it cannot apply as a whole, identically on every
+// replica. The one exception is [Halted].
 func (m *Machine) Apply(index uint64, cmd []byte, out *Result) {
 	invariant.Check(index > m.applied, "apply index does not ascend")
 	out.reset()
@@ -133,7 +131,7 @@ func (m *Machine) Apply(index uint64, cmd []byte, out *Result) {
 	m.applyItems(&e, out)
 }
 
-// admit decides by R1 if an entry may apply and moves the position if so.
+// admit reports whether an entry may be applied (R1) and, if so, advances the position.
 func (m *Machine) admit(e *entry.Entry, out *Result) bool {
 	at := Position{Term: e.Term, Run: e.Run, Seq: e.Seq}
 	if e.IsFence() {
@@ -151,7 +149,7 @@ func (m *Machine) admit(e *entry.Entry, out *Result) bool {
 	return true
 }
 
-// follows tells if an entry is the next one of the current run.
+// follows reports whether an entry is the next one of the current run.
 func (m *Machine) follows(e *entry.Entry) bool {
 	return e.Term != 0 && e.Term == m.pos.Term && e.Run == m.pos.Run && e.Seq == m.pos.Seq+1
 }
@@ -164,7 +162,7 @@ func (m *Machine) applyItems(e *entry.Entry, out *Result) {
 		m.applyItem(&it, out, res)
 		if p := m.parts[res.Partition]; p != nil {
 			res.NextOffset, res.LogStart, res.LastStable = p.next, p.logStart, p.lastStable()
-			if res.Kind != entry.KindImport { // whose batch keeps its own
+			if res.Kind != entry.KindImport { // an imported batch keeps its own epoch
 				res.LeaderEpoch = m.leaderEpoch(p)
 			}
 		}
@@ -218,8 +216,8 @@ func (m *Machine) lookup(id uint64, res *ItemResult) *partition {
 	return p
 }
 
-// writable is lookup for items that a partition on its way refuses. It sets the
-// leader epoch for what is about to be appended.
+// writable is like lookup, but rejects sealed and importing partitions. It sets the leader epoch
+// for the coming append.
 func (m *Machine) writable(id uint64, res *ItemResult) *partition {
 	p := m.lookup(id, res)
 	switch {
@@ -269,8 +267,8 @@ func (m *Machine) TakeDirty(dst []uint64) []uint64 {
 
 func (m *Machine) leaderEpoch(p *partition) int32 { return leaderEpoch(p.epochBase, m.pos.Term) }
 
-// leaderEpoch is R2. It stays at the largest epoch instead of wrapping; the
-// fence bounds terms and metafsm the epoch bases, so that this is not reached.
+// leaderEpoch implements R2. It saturates instead of wrapping. Fences bound the term and metafsm
+// bounds the epoch base, so the limit is not reached.
 func leaderEpoch(base int32, term uint64) int32 {
 	return int32(min(int64(base)+int64(min(term, math.MaxInt32)), math.MaxInt32))
 }
@@ -279,8 +277,8 @@ func leaderEpoch(base int32, term uint64) int32 {
 const untimedMarkersLevel = 3
 
 // markerTime returns the timestamp of an entry's markers. An entry has no time while its leader
-// doubts the clock after a boot. The machine's time may be days old then, and retention would
-// date the marker's segment by it.
+// does not trust the clock after a boot. The machine's time may then be days old, and retention
+// would date the marker's segment by it.
 func (m *Machine) markerTime(entryMs int64) int64 {
 	if entryMs == 0 && m.level >= untimedMarkersLevel {
 		return 0

@@ -7,14 +7,12 @@ import (
 	"chronik/protocol/batch"
 )
 
-// A partition moves between shards (rule R17) under a new id. The new shard
-// makes it with Prepare and takes its batches with Import, through its own log,
-// so that every replica of it has them like any others. The old shard seals its
-// incarnation, whose record then says all there is to know, and an Open with
-// that record makes the new one writable if it is complete.
+// A partition gets a new id when it moves between shards (R17). The destination shard creates it
+// with Prepare and receives its batches with Import, through its own Raft log, so every replica
+// stores them like any other batch. The source shard seals the partition, which freezes its state.
+// An Open with that state makes the new partition writable if all batches have arrived.
 
-// applyPrepare makes a partition that takes imports. Repetitions are answered OK
-// until it is open.
+// applyPrepare creates a partition that accepts imports. Repetitions succeed until it is open.
 func (m *Machine) applyPrepare(o entry.Prepare, res *ItemResult) {
 	res.Partition = o.Partition
 	p := m.parts[o.Partition]
@@ -39,8 +37,8 @@ func (m *Machine) applyPrepare(o entry.Prepare, res *ItemResult) {
 	}
 }
 
-// applyImport appends the next batch of a partition that is on its way here. One
-// that is here already is a duplicate.
+// applyImport appends the next batch of an importing partition. A batch that is already present is
+// a duplicate.
 func (m *Machine) applyImport(im entry.Import, res *ItemResult) {
 	p := m.lookup(im.Partition, res)
 	if p == nil {
@@ -66,15 +64,15 @@ func (m *Machine) applyImport(im entry.Import, res *ItemResult) {
 	}
 }
 
-// movable tells if the bytes are one batch as a log holds it. The proposer has
-// checked it; this keeps the machine total.
+// movable reports whether b is one batch as stored in a log. The proposer has checked it; this
+// check only ensures that replicas agree on any input.
 func movable(b batch.Batch) bool {
 	return len(b) >= batch.HeaderSize && b.Magic() == batchMagic && b.Size() == len(b) && b.LastOffsetDelta() >= 0 &&
 		b.BaseOffset() >= 0 && b.BaseOffset() <= math.MaxInt64-1-int64(b.LastOffsetDelta()) && b.LeaderEpoch() >= 0
 }
 
-// arrive makes a partition writable whose records are all here: it gets the
-// state that the old shard has sealed. Its leader epochs must rise (rule R2).
+// arrive makes a fully imported partition writable and gives it the state sealed by the source
+// shard. Its leader epochs must not decrease (R2).
 func (m *Machine) arrive(p *partition, o entry.Open, res *ItemResult) {
 	if len(o.State) == 0 {
 		res.Code = CodeImporting
@@ -101,9 +99,8 @@ func (m *Machine) arrive(p *partition, o entry.Open, res *ItemResult) {
 	m.changed(p, res)
 }
 
-// EncodeMoved appends the record of a sealed partition to dst as the shard that
-// it moves to needs it in Open.State: under the id that it gets there. It returns
-// false unless the partition is sealed for that id.
+// EncodeMoved appends the record of a sealed partition to dst, under its id in the destination
+// shard, for use as Open.State. It returns false unless the partition is sealed for that id.
 func (m *Machine) EncodeMoved(dst []byte, id, as uint64) ([]byte, bool) {
 	p := m.parts[id]
 	if p == nil || !p.sealed || p.sealedFor != as {

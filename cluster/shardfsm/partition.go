@@ -9,7 +9,7 @@ import (
 )
 
 // EpochStart is the first offset written in a leader epoch (KIP-101). A row
-// exists only for epochs that wrote something (rule R8).
+// exists only for epochs that wrote something (R8).
 type EpochStart struct {
 	Epoch int32
 	Start int64
@@ -24,10 +24,10 @@ type partition struct {
 	epochs    []EpochStart // never changed in place, only extended or replaced
 	producers *producerTable
 	txns      *txnTable
-	sealedFor uint64 // the id in the shard that it moves to, while it is sealed
+	sealedFor uint64 // the id in the destination shard, while it is sealed
 	epochBase int32
 	sealed    bool
-	importing bool // on its way here: neither readable nor writable
+	importing bool // moving here: neither readable nor writable
 	dirty     bool
 }
 
@@ -52,8 +52,8 @@ func (p *partition) noteEpoch(epoch int32) {
 	p.epochs = append(p.epochs, EpochStart{Epoch: epoch, Start: p.next})
 }
 
-// advance moves the log start and drops what only the removed records needed.
-// Producers stay: forgetting one would let its duplicates in (KIP-360).
+// advance moves the log start and drops the state that only the removed records needed. Producers
+// stay: removing one would admit its duplicates (KIP-360).
 func (p *partition) advance(offset int64) {
 	p.logStart = offset
 	p.txns.trim(offset)
@@ -106,13 +106,13 @@ func (v Partition) LastStable() int64 { return v.p.lastStable() }
 // EpochBase returns the epoch base of the partition's assignment.
 func (v Partition) EpochBase() int32 { return v.p.epochBase }
 
-// LeaderEpoch returns the epoch of batches appended now (rule R2).
+// LeaderEpoch returns the epoch of batches appended now (R2).
 func (v Partition) LeaderEpoch() int32 { return leaderEpoch(v.p.epochBase, v.term) }
 
-// Sealed tells if the partition waits for its move (rule R17).
+// Sealed reports whether the partition waits for its move (R17).
 func (v Partition) Sealed() bool { return v.p.sealed }
 
-// Importing tells if the partition has not arrived here yet (rule R17).
+// Importing reports whether the partition has not arrived here yet (R17).
 func (v Partition) Importing() bool { return v.p.importing }
 
 // Epochs returns the epoch starts, oldest first. The slice never changes and
@@ -147,13 +147,13 @@ type ProducerInfo struct {
 	LastTimestampMs  int64 // machine time of the last write
 	CoordinatorEpoch int32 // -1 before the first marker
 	LastOrdinal      uint64
-	LastMarkerEnd    int64 // offset behind the last marker, 0 before the first: what a verified batch names (rule R23)
+	LastMarkerEnd    int64 // offset after the last marker, 0 before the first; the guard of a verified batch (R23)
 	TxnFirstOffset   int64 // -1 if no transaction is open
 	TxnStartMs       int64 // machine time; meaningful while one is open
 }
 
-// Producer returns what is known of a producer id. The leader asks it whether
-// a transaction is open before it verifies one (rule R23).
+// Producer returns the state of a producer id. The leader uses it to check for an open transaction
+// before verifying one (R23).
 func (v Partition) Producer(id int64) (ProducerInfo, bool) {
 	s := v.p.producer(id)
 	if s == nil {

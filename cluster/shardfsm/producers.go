@@ -5,11 +5,11 @@ import (
 	"slices"
 )
 
-// batchesKept is how many of its last batches a producer's duplicates are
-// recognised by: Kafka's clients keep at most five requests in flight.
+// batchesKept is the number of recent batches per producer that are checked for duplicates. Kafka
+// clients keep at most five requests in flight.
 const batchesKept = 5
 
-// ProducerBytes is about what a producer that has written once takes in memory.
+// ProducerBytes is the approximate memory used by a producer that has written once.
 const ProducerBytes = 66
 
 // noSequence is the base sequence of batches without one: those that a
@@ -19,18 +19,18 @@ const noSequence = -1
 // noOffset stands for "no such offset".
 const noOffset int64 = -1
 
-// seenBatch is what is remembered of an applied batch.
+// seenBatch is the retained metadata of an applied batch.
 type seenBatch struct {
 	base     int64 // first offset
 	appendMs int64 // see ItemResult.AppendTimeMs
 	lastSeq  int32
-	delta    int32 // last offset - first offset, and of the sequences alike
+	delta    int32 // last offset - first offset; the same for sequences
 }
 
 func (b seenBatch) firstSeq() int32 { return sequenceBefore(b.lastSeq, b.delta) }
 
-// producer is the state of one producer id in one partition: 48 bytes for one that has
-// written a single batch, as many do that live for a moment, and 112 more for others.
+// producer is the state of one producer id in one partition. It takes 48 bytes for a producer that
+// has written a single batch, as many short-lived ones do, and 112 more for others.
 type producer struct {
 	lastMs int64 // machine time of the last write
 	last   seenBatch
@@ -44,7 +44,7 @@ type producerMore struct {
 	txn     *producerTxn               // nil until there was a transaction
 }
 
-// producerTxn is what a producer's transactions have left.
+// producerTxn is a producer's transaction state.
 type producerTxn struct {
 	first      int64 // first offset of the open transaction, noOffset if none
 	startMs    int64 // machine time when it was opened
@@ -57,7 +57,7 @@ var noTxn = producerTxn{first: noOffset, coordEpoch: -1}
 
 func newProducer(epoch int16) *producer { return &producer{epoch: epoch} }
 
-// txn returns what is known of the producer's transactions, to read.
+// txn returns the producer's transaction state for reading.
 func (p *producer) txn() *producerTxn {
 	if p.more == nil || p.more.txn == nil {
 		return &noTxn
@@ -65,7 +65,7 @@ func (p *producer) txn() *producerTxn {
 	return p.more.txn
 }
 
-// own returns the part that few producers have, to change.
+// own returns the producer's optional state for writing, allocating it if needed.
 func (p *producer) own() *producerMore {
 	if p.more == nil {
 		p.more = &producerMore{}
@@ -73,7 +73,7 @@ func (p *producer) own() *producerMore {
 	return p.more
 }
 
-// ownTxn returns what is known of the producer's transactions, to change.
+// ownTxn returns the producer's transaction state for writing.
 func (p *producer) ownTxn() *producerTxn {
 	m := p.own()
 	if m.txn == nil {
@@ -138,7 +138,7 @@ func sequenceBefore(seq, n int32) int32 {
 	return int32((int64(seq) - int64(n)) & math.MaxInt32)
 }
 
-// follows tells if next is the sequence right after last. noSequence is
+// follows reports whether next is the sequence right after last. noSequence is
 // followed by 0.
 func follows(last, next int32) bool {
 	if last == math.MaxInt32 {
@@ -172,7 +172,7 @@ func (t *producerTable) put(id int64, p *producer) {
 	t.states = slices.Insert(t.states, i, p)
 }
 
-// isIdle tells if expire with that limit would remove the producer.
+// isIdle reports whether expire with that limit would remove the producer.
 func (p *producer) isIdle(beforeMs int64) bool {
 	return p.lastMs < beforeMs && p.txn().first == noOffset
 }
@@ -191,13 +191,13 @@ func (t *producerTable) expire(beforeMs int64) int {
 	removed := len(t.ids) - kept
 	clear(t.states[kept:])
 	t.ids, t.states = t.ids[:kept], t.states[:kept]
-	if removed > kept { // many, as a rule: their memory is wanted
+	if removed > kept { // most were removed: free their memory
 		t.ids, t.states = slices.Clone(t.ids), slices.Clone(t.states)
 	}
 	return removed
 }
 
-// marked tells if some producer's last marker is known.
+// marked reports whether some producer's last marker is known.
 func (t *producerTable) marked() bool {
 	return t != nil && slices.ContainsFunc(t.states, func(p *producer) bool { return p.txn().marker != 0 })
 }

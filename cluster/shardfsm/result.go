@@ -4,25 +4,24 @@ import (
 	"chronik/cluster/entry"
 )
 
-// Outcome says what became of a whole entry.
+// Outcome is the result of applying a whole entry.
 type Outcome uint8
 
 const (
 	// Applied entries took effect; each item has its own result.
 	Applied Outcome = iota
-	// Refused entries belong to another run, or one before them is missing
-	// (rule R1). They changed nothing and never will.
+	// Refused entries belong to another run or follow a missing entry (R1). They changed nothing
+	// and never will.
 	Refused
 	// Invalid entries could not be read. They changed nothing.
 	Invalid
-	// Halted means that the entry raises the shard's level above what this
-	// program supports. It is not applied, and the machine applies nothing any
-	// more: the replica must go offline until a newer program runs it, which
-	// then applies this entry.
+	// Halted means that the entry raises the shard's feature level above what this binary supports.
+	// The machine applies neither this entry nor any later one. The replica must stay offline until
+	// a newer binary runs it and applies the entry.
 	Halted
 )
 
-// String returns the outcome in words.
+// String returns the outcome as text.
 func (o Outcome) String() string {
 	switch o {
 	case Applied:
@@ -36,20 +35,20 @@ func (o Outcome) String() string {
 	}
 }
 
-// Position is a place in the order of a shard's entries (rule R1).
+// Position is a place in the order of a shard's entries (R1).
 type Position struct {
 	Term uint64
 	Run  uint32
 	Seq  uint64
 }
 
-// before tells if p's run comes before q's.
+// before reports whether p's run comes before q's.
 func (p Position) before(q Position) bool {
 	return p.Term < q.Term || p.Term == q.Term && p.Run < q.Run
 }
 
-// Result is what became of one entry. It is reused from entry to entry; its
-// slices are valid until the next Apply with it.
+// Result describes the outcome of one entry. It is reused; its slices are valid until it is next
+// passed to Apply.
 type Result struct {
 	Outcome Outcome
 	Err     error // why an entry is Invalid or the machine Halted
@@ -61,7 +60,7 @@ type Result struct {
 
 	// Fenced is set when the entry started a run. Previous is then the last
 	// position applied before it: every proposal of an earlier run that is not
-	// at or before Previous will never apply (rule R3).
+	// at or before Previous will never apply (R3).
 	Fenced   bool
 	Previous Position
 	// TimeMs is set with Fenced: the machine's time before the entry. The new leader
@@ -81,23 +80,23 @@ type AbortedRow struct {
 	AbortedTxn
 }
 
-// ItemResult is what became of one item. The offsets describe the partition as
-// it is after the item; they are 0 if there is no such partition.
+// ItemResult describes the outcome of one item. The offsets describe the partition after the item;
+// they are 0 if there is no such partition.
 type ItemResult struct {
 	Kind        entry.Kind
 	Code        Code
 	Changed     bool   // the item changed the state (false for repeated items)
 	Partition   uint64 // 0 for items that concern the whole shard
-	LeaderEpoch int32  // for Batch, and of the partition at this point (rule R2)
+	LeaderEpoch int32  // for Batch, and of the partition at this point (R2)
 
-	// BaseOffset is the offset assigned to the batch; of a duplicate append the
-	// original one; -1 if the item appends nothing and is no duplicate append. Of a
-	// ForgetAborted that has changed something it is [Partition.Forgotten].
+	// BaseOffset is the offset assigned to the batch, or the original offset for a duplicate
+	// append. It is -1 if the item appends nothing and is not a duplicate append. For a
+	// ForgetAborted that changed the state, it is [Partition.Forgotten].
 	BaseOffset int64
 	NextOffset int64 // the partition's end: high watermark once appended
 	LogStart   int64
 	LastStable int64
-	// AppendTimeMs is the log append time to answer with: the batch's timestamp
+	// AppendTimeMs is the log append time to return: the batch's timestamp
 	// if it was stamped with LogAppendTime, the original one for a duplicate,
 	// and -1 for batches that keep their create time.
 	AppendTimeMs int64

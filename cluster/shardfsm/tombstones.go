@@ -2,17 +2,17 @@ package shardfsm
 
 import "time"
 
-// tombsLevel is the level from which on tombstones do not stay for ever.
+// tombsLevel is the feature level from which tombstones expire.
 const tombsLevel = 2
 
-// tomb is what is left of a closed partition (rule R6).
+// tomb is the tombstone of a closed partition (R6).
 type tomb struct {
 	epochBase int32 // up to which the id stays closed
 	day       int32 // of the machine's time when it was closed, from tombsLevel on
 }
 
-// tombDays is how long an id stays tombstoned. Ids are never given twice, so only a leader
-// whose metadata are older than that could open one again.
+// tombDays is how long an id stays tombstoned. Ids are never reused, so only a leader whose
+// metadata is older than that could reopen one.
 const tombDays = 7
 
 const dayMs = int64(24 * time.Hour / time.Millisecond)
@@ -24,7 +24,8 @@ func (m *Machine) day() int32 {
 	return int32(min(m.timeMs/dayMs, 1<<31-1))
 }
 
-// advanceTime takes in a leader's time. Once a day old tombstones go.
+// advanceTime advances the machine's time to a leader's time, and removes expired tombstones once a
+// day.
 func (m *Machine) advanceTime(ms int64) {
 	before := m.day()
 	m.timeMs = max(m.timeMs, ms)
@@ -37,7 +38,7 @@ func (m *Machine) advanceTime(ms int64) {
 	}
 }
 
-// dateTombs has the tombstones of lower levels count from now on.
+// dateTombs dates the tombstones created at lower levels to today.
 func (m *Machine) dateTombs() {
 	for id, t := range m.tombs {
 		t.day = m.day()

@@ -8,8 +8,8 @@ import (
 	"chronik/protocol/batch"
 )
 
-// TxnLevel is the level from which on transactions can be served: a transaction begins only
-// when the one before has its marker, and any marker outdates a verification.
+// TxnLevel is the feature level from which transactions are supported: a transaction starts only
+// after the previous one has its marker, and any marker invalidates a verification.
 const TxnLevel = 2
 
 // ordinalsLevel is the level from which ordinals are compared only within a coordinator epoch.
@@ -18,7 +18,7 @@ const ordinalsLevel = 3
 // AbortedTxn is one row of a transaction index (KIP-98).
 type AbortedTxn = batch.AbortedTxn
 
-// guard returns what a verified batch has to name (rule R23).
+// guard returns the guard value that a verified batch must carry (R23).
 func (m *Machine) guard(t *producerTxn) uint64 {
 	if m.level < TxnLevel {
 		return t.ordinal
@@ -36,8 +36,8 @@ type openTxn struct {
 type txnTable struct {
 	open    []openTxn    // by first offset
 	aborted []AbortedTxn // by marker offset; never changed in place, only extended or replaced
-	// forgotten is the offset below which markers have no rows although they are above the
-	// log start; 0 if there are none.
+	// forgotten is the offset below which markers have no rows even though they are above the log
+	// start; 0 if there are none.
 	forgotten int64
 }
 

@@ -29,12 +29,11 @@ func (e *CorruptionError) Error() string {
 // Unwrap returns the cause.
 func (e *CorruptionError) Unwrap() error { return e.Err }
 
-// VersionError reports a whole checkpoint file of a format that this program
-// does not read, because a newer one wrote it.
+// VersionError reports an intact checkpoint file in a newer format than this binary supports.
 type VersionError struct {
 	Path      string
 	Version   uint16 // of the file
-	Supported uint16 // the newest that this program reads
+	Supported uint16 // the newest that this binary reads
 }
 
 // Error implements error.
@@ -43,10 +42,8 @@ func (e *VersionError) Error() string {
 		e.Path, e.Version, e.Supported)
 }
 
-// SyncError reports that publishing a checkpoint failed at a point from which
-// on it is unknown what is on the disk. It is fatal for the process (R12):
-// the operating system may report success for a second attempt that wrote
-// nothing.
+// SyncError reports that publishing a checkpoint failed and left the state of the disk unknown. It
+// is fatal for the process (R12): a second attempt may report success without writing anything.
 type SyncError struct {
 	Path string
 	Err  error

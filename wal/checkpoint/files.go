@@ -53,12 +53,12 @@ func parseName(dir, name string) (chainFile, bool) {
 // contents is what a checkpoint directory holds. Files with other names are
 // not ours and are left alone.
 type contents struct {
-	chain     []chainFile // the newest full file and the deltas behind it
+	chain     []chainFile // the newest full file and the deltas after it
 	obsolete  []string    // published files before that
 	temporary []string    // files that were not published
 }
 
-// scan sorts the names in dir. It opens no file.
+// scan classifies the names in dir. It opens no file.
 func scan(fsys vfs.FS, dir string) (contents, error) {
 	names, err := fsys.List(dir)
 	if err != nil {
@@ -82,8 +82,8 @@ func scan(fsys vfs.FS, dir string) (contents, error) {
 	return found, found.cut()
 }
 
-// cut moves what lies before the newest full file from the chain to the
-// obsolete files and checks that nothing is missing behind it.
+// cut moves the files before the newest full one from the chain to the obsolete list, and checks
+// that the rest has no gaps.
 func (c *contents) cut() error {
 	if len(c.chain) == 0 {
 		return nil

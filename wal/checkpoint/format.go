@@ -14,8 +14,8 @@ import (
 // A checkpoint file is a header, records back to back, and a trailer. All
 // numbers are little-endian; checksums are CRC-32C.
 //
-// Header, the same in all versions so that an older program can refuse a
-// newer file knowingly:
+// Header, the same in all versions so that an older binary can recognize
+// and reject a newer file:
 //
 //	 0        8    10   11  12        16             24          32
 //	+--------+-----+----+---+---------+--------------+-----------+
@@ -39,7 +39,7 @@ import (
 //
 // Bit 31 of length marks a tombstone, which has no value and appears in
 // deltas only; the other bits are the value's length in bytes. crc covers
-// everything behind itself.
+// everything after itself.
 //
 // Trailer:
 //
@@ -49,8 +49,8 @@ import (
 //	+-----+------------+-------+--------+
 //
 // count is the number of records, digest the XXH64 of all bytes before the
-// trailer; a lost, repeated or exchanged record, which its own checksum does
-// not show, is found by them. crc covers everything behind itself.
+// trailer. They detect lost, repeated or reordered records, which the record
+// checksums cannot. crc covers everything after itself.
 const (
 	headerBytes       = 64
 	recordHeaderBytes = 16
@@ -90,8 +90,7 @@ type link struct {
 	digest   uint64
 }
 
-// header is the first part of a file. The digest of its own link stands in
-// the trailer.
+// header is the first part of a file. The digest of its own link is stored in the trailer.
 type header struct {
 	kind uint8
 	self link
@@ -112,7 +111,7 @@ func (h *header) encode() [headerBytes]byte {
 	return b
 }
 
-// decodeHeader checks everything that a header says by itself.
+// decodeHeader validates everything that can be checked from the header alone.
 func decodeHeader(b *[headerBytes]byte, path string) (header, error) {
 	corrupt := func(offset int64, err error) (header, error) {
 		return header{}, &CorruptionError{Path: path, Offset: offset, Err: err}

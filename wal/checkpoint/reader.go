@@ -11,8 +11,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// reader decodes one file. Nothing that the file says is believed before its
-// checksum was right, and no length makes it allocate more than the file has.
+// reader decodes one file. It trusts no content before its checksum is verified, and no length
+// field makes it allocate more than the file's size.
 type reader struct {
 	src    io.ReaderAt
 	path   string
@@ -65,9 +65,8 @@ func (r *reader) trailer() error {
 	return nil
 }
 
-// records calls apply for every record, and then compares the digest: until
-// records returns nil, what was applied may be damaged. The value belongs to
-// apply.
+// records calls apply for every record and then compares the digest. Until records returns nil, the
+// applied records may be corrupt. apply owns the value.
 func (r *reader) records(apply func(Record)) error {
 	end := r.size - trailerBytes
 	for i := uint64(0); i < r.count; i++ {
@@ -98,7 +97,7 @@ func (r *reader) record(end int64) (Record, error) {
 	length := binary.LittleEndian.Uint32(b[4:])
 	record := Record{Key: binary.LittleEndian.Uint64(b[8:]), Deleted: length&tombstoneBit != 0}
 	length &^= tombstoneBit
-	// The length is not yet proven, so it must at least fit into the file.
+	// The length is not verified yet, so check that it fits in the file.
 	if length > MaxValueBytes || int64(length) > end-r.offset {
 		return Record{}, r.corrupt(start, errRecord)
 	}
@@ -128,7 +127,7 @@ func (r *reader) read(b []byte) error {
 	return nil
 }
 
-// readError tells a file that became shorter from a disk that does not read.
+// readError distinguishes a truncated file from an I/O error.
 func (r *reader) readError(offset int64, err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return r.corrupt(offset, errShort)

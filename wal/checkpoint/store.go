@@ -12,7 +12,7 @@ import (
 	"chronik/wal/vfs"
 )
 
-// maxDeltas bounds the files of a chain, and so what Open has to open.
+// maxDeltas bounds the length of a chain, and therefore the number of files that Open reads.
 const maxDeltas = 64
 
 // Image is the state of a shard at a Raft index.
@@ -21,9 +21,8 @@ type Image struct {
 	Records map[uint64][]byte // by Record.Key; never nil
 }
 
-// Store is the checkpoint directory of one shard replica. Saves run one
-// after the other; WantFull and Index may be called by any goroutine at any
-// time, also during a Save.
+// Store is the checkpoint directory of one shard replica. Saves are serialized. WantFull and Index
+// may be called from any goroutine at any time, including during a Save.
 type Store struct {
 	fsys vfs.FS
 	dir  string
@@ -34,7 +33,7 @@ type Store struct {
 	mu         sync.Mutex // held for the whole of a Save; guards what follows
 	last       link       // the newest file; zero if there is none
 	fullBytes  int64      // size of the newest full file
-	deltaBytes int64      // sizes of the deltas behind it
+	deltaBytes int64      // sizes of the deltas after it
 	files      []string   // paths of the live chain, oldest first
 	obsolete   []string   // paths that a newer full file replaced and that are still to be removed
 	failed     *SyncError // once set, nothing is saved any more
@@ -59,7 +58,7 @@ func Open(fsys vfs.FS, dir string) (*Store, *Image, error) {
 			return nil, nil, err
 		}
 	}
-	// Only now is it known that nothing of the rest is needed.
+	// Only now is it certain that the other files are not needed.
 	if err := fsys.SyncDir(dir); err != nil {
 		return nil, nil, &SyncError{Path: dir, Err: err}
 	}
@@ -124,27 +123,23 @@ func (s *Store) appended(file chainFile, self link, size int64) {
 // Index returns the Raft index of the last durable checkpoint, 0 if none.
 func (s *Store) Index() uint64 { return s.index.Load() }
 
-// WantFull tells if the next Save should be a full one: there is none yet,
-// or the deltas behind it have more bytes than it has, or are too many. The
-// answer is a recommendation; a delta is always possible.
+// WantFull reports whether the next Save should be full: there is no full checkpoint yet, or the
+// deltas are larger than it or too many. This is a recommendation; a delta is always allowed.
 func (s *Store) WantFull() bool { return s.wantFull.Load() }
 
 func (s *Store) updateWantFull() {
 	s.wantFull.Store(len(s.files) == 0 || s.deltaBytes > s.fullBytes || len(s.files) > maxDeltas)
 }
 
-// Save writes a checkpoint of the state at index and returns when it is
-// durable. If full is set, records is the complete state, and all earlier
-// files go; else it is what changed since the last Save. The first
-// checkpoint is always a full one. A key should appear once; if not, its last
-// record counts. A record's value may be overwritten as soon as the sequence
-// is asked for the next one.
+// Save writes a checkpoint of the state at index and returns when it is durable. If full is set,
+// records is the complete state and all earlier files are removed. Otherwise records holds the
+// changes since the last Save. The first checkpoint is always full. If a key appears more than
+// once, its last record wins. A record's value may be overwritten as soon as the next record is
+// requested.
 //
-// Save blocks on the disk. A *[SyncError] is fatal, and all later calls
-// return it again. After any other error the last checkpoint stands, and the
-// same changes, with what was added meanwhile, can be saved later:
-// [ErrIndexBehind], [ErrTooLarge], and errors of the file system such as a
-// full disk.
+// Save blocks on the disk. A *[SyncError] is fatal, and all later calls return it again. After any
+// other error ([ErrIndexBehind], [ErrTooLarge], or a file system error such as a full disk) the
+// last checkpoint remains valid, and the same changes can be saved later together with newer ones.
 func (s *Store) Save(index uint64, full bool, records iter.Seq[Record]) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -196,9 +191,9 @@ func (s *Store) write(path string, head *header, records iter.Seq[Record]) (int6
 	return size, nil
 }
 
-// unpublished judges an error of the disk about a file that has no name yet. Some file
-// systems find out only when they sync, or change a directory, that there is no room. That
-// concerns this file alone, and the next Save writes another.
+// unpublished classifies a disk error on a file that is not published yet. Some file systems report
+// a full disk only on sync or on a directory change. That affects only this file, and the next Save
+// writes a new one.
 func unpublished(path string, err error) error {
 	if vfs.IsFull(err) {
 		return fmt.Errorf("save checkpoint %s: %w", path, err)
@@ -226,7 +221,7 @@ func encode(f vfs.File, head *header, records iter.Seq[Record]) (int64, error) {
 	return w.bytes, err
 }
 
-// publish gives a synced file its name, durably.
+// publish durably renames a synced file to its final name.
 func (s *Store) publish(temporary, path string) error {
 	if err := s.fsys.Rename(temporary, path); err != nil {
 		return unpublished(path, err)
@@ -237,8 +232,8 @@ func (s *Store) publish(temporary, path string) error {
 	return nil
 }
 
-// removeObsolete removes what no image needs any more. What cannot be
-// removed stays on the list; it takes space, but does no harm.
+// removeObsolete removes the files that are no longer needed. Files that cannot be removed stay on
+// the list; they only waste space.
 func (s *Store) removeObsolete() {
 	kept := s.obsolete[:0]
 	for _, path := range s.obsolete {

@@ -1,5 +1,4 @@
-// Package invariant holds assertions that are compiled in only under the
-// build tags "invariants" or "race". An assertion states what only a bug can
-// break; input from a disk or a network is never asserted, it is checked and
-// refused with an error.
+// Package invariant provides assertions that are compiled in only under the build tags "invariants"
+// or "race". An assertion states something that only a bug can violate. Input from a disk or the
+// network is never asserted; it is validated and rejected with an error.
 package invariant

@@ -2,7 +2,7 @@
 
 package invariant
 
-// Enabled tells if assertions are compiled in. Guard costly checks with it.
+// Enabled reports whether assertions are compiled in. Guard costly checks with it.
 const Enabled = false
 
 // Check does nothing in this build.

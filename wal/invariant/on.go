@@ -4,7 +4,7 @@ package invariant
 
 import "fmt"
 
-// Enabled tells if assertions are compiled in. Guard costly checks with it.
+// Enabled reports whether assertions are compiled in. Guard costly checks with it.
 const Enabled = true
 
 // Check panics with msg if cond is false.

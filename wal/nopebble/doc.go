@@ -1,5 +1,4 @@
-// Package pebble takes the place of github.com/cockroachdb/pebble, which
-// Dragonboat links for a log store that Chronik never opens: the node's
-// write-ahead log is package wal. It has the names that Dragonboat mentions and
-// nothing behind them; Open says so.
+// Package pebble replaces github.com/cockroachdb/pebble in the build. Dragonboat links Pebble for a
+// log store that Chronik never opens, because it uses package wal instead. This package declares
+// the names that Dragonboat refers to, without an implementation; Open returns an error.
 package pebble

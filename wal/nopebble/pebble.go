@@ -118,7 +118,7 @@ type (
 	IterOptions struct{}
 	// WriteOptions are those of a write.
 	WriteOptions struct{ Sync bool }
-	// EventListener is told of events; there are none.
+	// EventListener would receive events; there are none.
 	EventListener struct {
 		CompactionEnd func(CompactionInfo)
 		FlushEnd      func(FlushInfo)
@@ -137,7 +137,7 @@ type (
 	}
 	// LevelMetrics are those of one level.
 	LevelMetrics struct{ Sublevels int32 }
-	// Logger is told what happens; nothing does.
+	// Logger would receive log messages; there are none.
 	Logger interface {
 		Infof(format string, args ...any)
 		Fatalf(format string, args ...any)

@@ -18,7 +18,7 @@ type abortedTxns struct {
 	forgotten int64
 }
 
-// abortedOf returns what a state says of aborted transactions from logStart on.
+// abortedOf returns the aborted transactions in d from logStart on.
 func abortedOf(d *Durable, logStart int64) *abortedTxns {
 	return (&abortedTxns{slices.Clip(d.Aborted), d.Forgotten}).from(logStart)
 }
@@ -31,7 +31,7 @@ func (a *abortedTxns) endedBelow(offset int64) int {
 	return sort.Search(len(a.rows), func(i int) bool { return a.rows[i].LastOffset >= offset })
 }
 
-// from returns what is left at a higher log start.
+// from returns the rows that remain at a higher log start.
 func (a *abortedTxns) from(logStart int64) *abortedTxns {
 	gone := a.endedBelow(logStart)
 	switch {
@@ -43,7 +43,7 @@ func (a *abortedTxns) from(logStart int64) *abortedTxns {
 	return &abortedTxns{slices.Clone(a.rows[gone:]), a.forgotten}
 }
 
-// with returns the rows and one more. Apply goroutine only: nobody else extends the array.
+// with returns the rows with one appended. Apply goroutine only: nothing else extends the array.
 func (a *abortedTxns) with(row batch.AbortedTxn) *abortedTxns {
 	if a == nil {
 		return &abortedTxns{rows: []batch.AbortedTxn{row}}
@@ -58,9 +58,8 @@ func (a *abortedTxns) forgottenBelow() int64 {
 	return a.forgotten
 }
 
-// AbortedIn appends to dst the aborted transactions with records or markers in [from, to),
-// apart from those that were forgotten. They are those of the view, so that none below its last
-// stable offset is missing.
+// AbortedIn appends to dst the aborted transactions with records or markers in [from, to), except
+// forgotten ones. The rows belong to the view, so none below its last stable offset is missing.
 func (v *View) AbortedIn(dst []batch.AbortedTxn, from, to int64) []batch.AbortedTxn {
 	if v.aborted == nil {
 		return dst
@@ -69,12 +68,12 @@ func (v *View) AbortedIn(dst []batch.AbortedTxn, from, to int64) []batch.Aborted
 	return dst
 }
 
-// ReadCommitted is [View.Read] up to the last stable offset. It returns the aborted transactions
-// of which dst has records, in the memory of scratch.
+// ReadCommitted is [View.Read] up to the last stable offset. It also returns the aborted
+// transactions that have records in dst, using scratch as storage.
 //
-// Of those that were forgotten this replica may still have records, since each one compacts in
-// its own time. The first reader there finds them out from the markers, which stay as long as
-// their records do.
+// Replicas compact independently, so this one may still have records of forgotten transactions. The
+// first read in that range reconstructs them from their markers, which are kept as long as the
+// records.
 func (v *View) ReadCommitted(dst *Read, scratch []batch.AbortedTxn, offset int64, maxBytes int, minOneBatch bool) ([]batch.AbortedTxn, error) {
 	rows := scratch[:0]
 	if offset >= v.aborted.forgottenBelow() {
@@ -89,7 +88,7 @@ func (v *View) ReadCommitted(dst *Read, scratch []batch.AbortedTxn, offset int64
 			dst.Release()
 			return rows, err
 		}
-		now := l.View() // an older one may have records that were gone when they were looked for
+		now := l.View() // an older view may have records that the scan no longer saw
 		if err := now.Read(dst, offset, maxBytes, minOneBatch, min(v.stable, now.stable)); err != nil {
 			return rows, err
 		}
@@ -100,8 +99,8 @@ func (v *View) ReadCommitted(dst *Read, scratch []batch.AbortedTxn, offset int64
 	}
 }
 
-// Forgettable returns how many of the aborted transactions have no records here any more, and
-// an offset below which they and no others end.
+// Forgettable returns the number of aborted transactions that have no records here any more, and an
+// offset below which exactly those transactions end.
 func (v *View) Forgettable() (n int, below int64) {
 	if v.aborted == nil {
 		return 0, 0
@@ -122,8 +121,8 @@ func (l *Log) ForgetAborted(below int64) {
 	})
 }
 
-// cleanPrefix returns an offset below which all has been compacted: no records of aborted
-// transactions are left there.
+// cleanPrefix returns an offset below which the log is fully compacted, so that no records of
+// aborted transactions remain there.
 func (f *layout) cleanPrefix() (end int64) {
 	if f == nil {
 		return 0
@@ -137,11 +136,11 @@ func (f *layout) cleanPrefix() (end int64) {
 	return end
 }
 
-// lineage changes when a log may have records of transactions without rows that it did not have.
+// lineage changes whenever a log may have gained records of aborted transactions that have no rows.
 type lineage struct {
 	forgotten int64
 	emptied   uint64
-	repaired  int64 // generation of the newest segment that was written anew and is not clean at all
+	repaired  int64 // generation of the newest rewritten segment that is not compacted at all
 }
 
 func (l *Log) lineage() lineage {
@@ -157,19 +156,19 @@ func (l *Log) lineage() lineage {
 	return is
 }
 
-// recalled are the forgotten transactions of which a log still had records.
+// recalled holds the forgotten transactions that still had records in a log.
 type recalled struct {
 	of   lineage
 	rows []batch.AbortedTxn
 }
 
-// recalls has readers that come at the same time share one look at the log.
+// recalls lets concurrent readers share one scan of the log.
 type recalls struct {
 	mu   sync.Mutex
 	last atomic.Pointer[recalled]
 }
 
-// recall returns the forgotten transactions of which the log has records.
+// recall returns the forgotten transactions that still have records in the log.
 func (l *Log) recall() (*recalled, error) {
 	if r := l.recalls.last.Load(); r != nil && r.of == l.lineage() {
 		return r, nil
@@ -219,7 +218,7 @@ func (l *Log) scanAborted(from, to int64) (rows []batch.AbortedTxn, err error) {
 	}
 }
 
-// noteAborted follows the transactions of a log, and adds a row if b aborts one.
+// noteAborted tracks the open transactions of a log and adds a row if b aborts one.
 func noteAborted(rows []batch.AbortedTxn, open map[int64]int64, b batch.Batch) []batch.AbortedTxn {
 	producer := b.ProducerID()
 	first, begun := open[producer]

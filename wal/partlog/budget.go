@@ -2,9 +2,8 @@ package partlog
 
 import "sync/atomic"
 
-// Budget is a limit in bytes on the tail memory of all stores of a node
-// (R14). A store over budget writes its oldest dirty bytes before it appends
-// more. Goroutine-safe.
+// Budget limits the tail memory of all stores of a node, in bytes (R14). A store over budget writes
+// its oldest dirty bytes before appending more. Goroutine-safe.
 type Budget struct {
 	limit int64
 	used  atomic.Int64
@@ -21,11 +20,11 @@ func (b *Budget) Limit() int64 { return b.limit }
 // readers still hold is not counted.
 func (b *Budget) Used() int64 { return b.used.Load() }
 
-// FlushShare is the part of a budget that is used before appended batches are flushed
-// for its sake. What comes meanwhile has the rest and what the flush gives back.
+// FlushShare is the fraction of the budget at which a flush becomes due. Appends during the flush
+// use the remainder and what the flush frees.
 const FlushShare = 0.75
 
-// FlushDue tells if that much is used.
+// FlushDue reports whether FlushShare of the budget is used.
 func (b *Budget) FlushDue() bool { return float64(b.used.Load()) >= FlushShare*float64(b.limit) }
 
 func (b *Budget) over() bool      { return b.used.Load() > b.limit }

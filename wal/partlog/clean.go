@@ -10,15 +10,15 @@ import (
 	"chronik/protocol/batch"
 )
 
-// DefaultMaxKeys bounds the keys that one cleaning remembers, which take about
-// 50 bytes each.
+// DefaultMaxKeys bounds the keys that one compaction pass holds in memory. Each takes about 50
+// bytes.
 const DefaultMaxKeys = 1 << 20
 
-// Cleaning says what a cleaning of a compacted partition may do.
+// Cleaning holds the parameters of one compaction pass.
 type Cleaning struct {
 	NowMs int64
-	// MinDirtyRatio is the share of bytes that were never cleaned above which
-	// cleaning is worth it (min.cleanable.dirty.ratio).
+	// MinDirtyRatio is the fraction of uncompacted bytes above which a pass is due
+	// (min.cleanable.dirty.ratio).
 	MinDirtyRatio float64
 	// DeleteRetentionMs is how long tombstones stay after the first cleaning
 	// that sees them (delete.retention.ms).
@@ -26,8 +26,7 @@ type Cleaning struct {
 	// KeepTombstones keeps expired tombstones and markers. Removing one would make a copy of
 	// the log that is in progress start over, see [Splice].
 	KeepTombstones bool
-	// MinLagMs keeps segments with younger records as they are
-	// (min.compaction.lag.ms).
+	// MinLagMs excludes segments with younger records from compaction (min.compaction.lag.ms).
 	MinLagMs int64
 	// MaxLagMs is the age at which a record is cleaned regardless of the ratio, and its
 	// segment is closed for that (max.compaction.lag.ms).
@@ -35,32 +34,31 @@ type Cleaning struct {
 	// MaxKeys bounds the keys in memory; 0 means DefaultMaxKeys. More keys take
 	// more cleanings.
 	MaxKeys int
-	// Pace is called instead of Options.Pace, for what is read, too.
+	// Pace is called instead of Options.Pace, for reads as well as writes.
 	Pace func(ctx context.Context, bytes int) error
 }
 
-// Cleaned tells what a cleaning did.
+// Cleaned is the result of a compaction pass.
 type Cleaned struct {
 	Segments      int   // replaced
-	Before, After int64 // their bytes, and those of what took their place
+	Before, After int64 // their size before and after
 	Obstacle      Obstacle
 }
 
-// Clean compacts the partition (cleanup.policy=compact): it keeps the last record of each key,
-// unless that is an expired tombstone, and removes the records of aborted transactions. Offsets
-// do not change, so gaps arise. Only closed segments wholly below both the last checkpoint and
-// the last stable offset are touched (R10). The last segment always ends in a batch, if
-// necessary an empty one, so that a consumer reaches the end of the log.
+// Clean compacts the partition (cleanup.policy=compact). It keeps the last record of each key,
+// unless that is an expired tombstone, and removes the records of aborted transactions. Offsets do
+// not change, so gaps appear. It touches only closed segments wholly below both the last checkpoint
+// and the last stable offset (R10). The last segment always ends in a batch, an empty one if
+// necessary, so that consumers reach the end of the log.
 //
-// Segments are replaced one group after the other. A replacement counts from
-// the moment its name is durable, and the files it replaces go after that: a
-// crash leaves the one or the other. Readers that have an older view go on
-// with open files, or follow the new view. Clean blocks on the disk and pauses
-// as its pace says (R15).
+// Segments are replaced one group at a time. A replacement takes effect when its name is durable,
+// and the old files are removed afterwards, so a crash leaves either the old or the new ones.
+// Readers with an older view continue with open files or switch to the new view. Clean blocks on
+// the disk and is throttled by its pace function (R15).
 //
-// A cleaning that is not due does nothing. Damage is reported as
-// Options.OnDamage says and returned; an error that is [ErrSync] is final. Any
-// goroutine; cleanings of a store run one after the other.
+// Clean does nothing if no compaction is due. It returns corruption and also reports it to
+// Options.OnDamage; [ErrSync] is final. It may be called from any goroutine; passes on one store
+// are serialized.
 func (l *Log) Clean(ctx context.Context, c Cleaning) (Cleaned, error) {
 	s := l.store
 	s.cleanMu.Lock()
@@ -72,12 +70,12 @@ func (l *Log) Clean(ctx context.Context, c Cleaning) (Cleaned, error) {
 	p := cleanPass{ctx: ctx, s: s, l: l, emptied: l.emptied.Load(), v: l.View(), opts: c, committing: make(map[int64]struct{})}
 	err := p.result(p.run())
 	s.opts.Metrics.cleanRead.Add(float64(p.read))
-	s.opts.Metrics.cleanRemoved.Add(float64(max(0, p.done.Before-p.done.After))) // another compressor may need more
+	s.opts.Metrics.cleanRemoved.Add(float64(max(0, p.done.Before-p.done.After))) // recompression may increase the size
 	return p.done, err
 }
 
-// AwaitsCheckpoint tells if a checkpoint would give [Log.Clean] another segment: that one has
-// ended by the partition's records, but not yet on the disk. Any goroutine.
+// AwaitsCheckpoint reports whether a checkpoint would give [Log.Clean] another segment, one that is
+// due to be closed but is not closed and checkpointed on disk yet. Goroutine-safe.
 func (l *Log) AwaitsCheckpoint() bool {
 	s, durable := l.store, l.ckptEnd.Load()
 	if v := l.View(); v.end <= durable || !v.filesLoaded() {
@@ -103,14 +101,15 @@ type cleanPass struct {
 	l    *Log
 	v    *View
 	opts Cleaning
-	// emptied is Log.emptied at the begin. Files that came later may have the same names.
+	// emptied is Log.emptied at the start of the pass. Files created after a Replace may reuse
+	// names.
 	emptied uint64
 
 	segs []segment // that may be cleaned
 	keys keyMap
 	end  int64 // records at or above are kept as they are
 
-	copies bool // segments are replaced as they are
+	copies bool // segments are copied without compaction
 
 	committing map[int64]struct{} // producers with records since their last marker that are kept
 
@@ -123,14 +122,14 @@ type cleanPass struct {
 	done    Cleaned
 }
 
-// result returns the error of a pass, and reports damage.
+// result returns the error of a pass and reports corruption.
 func (p *cleanPass) result(err error) error {
 	damage := isCorruption(err)
 	switch {
 	case errors.Is(err, ErrDropped) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrChanged) || errors.Is(err, ErrOffsetOutOfRange):
-		return nil // the partition or the head of its log went meanwhile
+		return nil // the partition or the head of its log was deleted meanwhile
 	case damage != nil && p.emptied != p.l.emptied.Load():
-		return nil // all of it went
+		return nil // the whole log was replaced
 	case damage != nil:
 		p.l.report(damage)
 	}
@@ -162,8 +161,8 @@ func (p *cleanPass) run() error {
 		p.done.Obstacle = Obstacle{from, ErrOpenTransaction}
 		return nil
 	}
-	// The groups are replaced in offset order, and a group that cannot be replaced ends the pass:
-	// no tombstone or marker goes before the records that it cancels (R24).
+	// Groups are replaced in offset order, and the pass stops at the first that fails. A tombstone
+	// or marker is therefore never removed before the records that it cancels (R24).
 	limit := p.s.opts.rolling(p.l.id).Bytes
 	for left := p.segs; len(left) > 0 && left[0].base < p.end; {
 		n := groupOf(left, limit, p.end)
@@ -178,7 +177,7 @@ func (p *cleanPass) run() error {
 	return nil
 }
 
-// groupOf returns how many segments from the front on become one.
+// groupOf returns how many leading segments are merged into one.
 func groupOf(segs []segment, limit, end int64) int {
 	n, size := 1, segs[0].size
 	for n < len(segs) && segs[n].base < end && size+segs[n].size <= limit && segs[n].end-segs[0].base <= math.MaxInt32 {
@@ -188,8 +187,7 @@ func groupOf(segs []segment, limit, end int64) int {
 	return n
 }
 
-// each calls fn for the batches of a segment that do not end below from, after
-// it has checked them.
+// each verifies the batches of a segment that end at or after from, and calls fn for each.
 func (p *cleanPass) each(seg *segment, from int64, fn func(b batch.Batch) error) error {
 	e, err := p.s.opts.Files.acquire(p.s, p.l.segmentKey(seg))
 	if err != nil {
@@ -200,7 +198,7 @@ func (p *cleanPass) each(seg *segment, from int64, fn func(b batch.Batch) error)
 	defer p.s.buffers.put(buf)
 	w := seg.walker(e)
 	w.next, w.buf = seg.base, buf.b
-	for !w.done() && (w.gaps || w.next < seg.end) { // an earlier try may have written more
+	for !w.done() && (w.gaps || w.next < seg.end) { // an earlier attempt may have written more
 		h, err := w.header()
 		if err != nil {
 			return err
@@ -231,7 +229,7 @@ func (p *cleanPass) each(seg *segment, from int64, fn func(b batch.Batch) error)
 	return nil
 }
 
-// rest pauses now and then, after n bytes more were read or written.
+// rest accounts for n bytes read or written, and calls the pace function after every pieceBytes.
 func (p *cleanPass) rest(n int) error {
 	if p.unpaced += n; p.unpaced < pieceBytes {
 		return nil

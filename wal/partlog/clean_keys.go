@@ -18,12 +18,11 @@ func hashOf(key []byte) keyHash {
 	return keyHash(sum[:16])
 }
 
-// keyMap is what a cleaning has learned from the records that were never
-// cleaned.
+// keyMap is the result of scanning the uncompacted records.
 type keyMap struct {
 	latest  map[keyHash]int64 // offset of the last record of each key
 	aborted map[int64][]span  // transactions that were aborted, by producer id
-	end     int64             // everything below was looked at and is decided
+	end     int64             // everything below was scanned and is decided
 
 	pending map[int64]*transaction // transactions without a marker so far
 	waiting int                    // keys in them
@@ -33,7 +32,7 @@ type keyMap struct {
 // span is [from, to).
 type span struct{ from, to int64 }
 
-// transaction gathers the keys of a transaction until its marker decides.
+// transaction collects the keys of a transaction until its marker is seen.
 type transaction struct {
 	from int64
 	keys []keyOffset
@@ -44,12 +43,12 @@ type keyOffset struct {
 	offset int64
 }
 
-// errEnough ends a walk that has seen as many keys as memory allows.
+// errEnough stops a scan that has reached the key limit.
 var errEnough = errors.New("partlog: key limit reached")
 
-// learn reads the records from offset from on, until it holds too many keys. Records of a
-// transaction count only if it was committed. The marker may lie far behind the last key, so a
-// transaction of any size is cleaned in several passes.
+// learn scans the records from offset from until it reaches the key limit. Transactional records
+// count only if they were committed. The marker may be far beyond the last key read, so a
+// transaction of any size can be compacted in several passes.
 func (p *cleanPass) learn(from int64) (keyMap, error) {
 	m := keyMap{latest: make(map[keyHash]int64), aborted: make(map[int64][]span), pending: make(map[int64]*transaction), end: from}
 	for i := range p.segs {
@@ -130,7 +129,7 @@ func (m *keyMap) add(b batch.Batch) error {
 	})
 }
 
-// decide ends a producer's transaction. Others may have written its keys since.
+// decide ends a producer's transaction. Other producers may have written its keys since.
 func (m *keyMap) decide(producer int64, commit bool, marker int64) {
 	t := m.pending[producer]
 	if t == nil {
@@ -150,7 +149,7 @@ func (m *keyMap) decide(producer int64, commit bool, marker int64) {
 	}
 }
 
-// isAborted tells if a transactional batch belongs to an aborted transaction.
+// isAborted reports whether a transactional batch belongs to an aborted transaction.
 func (m *keyMap) isAborted(b batch.Batch) bool {
 	spans := m.aborted[b.ProducerID()]
 	i := sort.Search(len(spans), func(i int) bool { return b.BaseOffset() < spans[i].to })

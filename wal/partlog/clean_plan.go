@@ -15,7 +15,7 @@ var (
 	errNoSegmentTime   = errors.New("the segment's timestamps cannot be read")
 )
 
-// Obstacle is what keeps a cleaning that is due from getting past an offset.
+// Obstacle is the reason why a due compaction cannot get past an offset.
 type Obstacle struct {
 	Offset int64
 	Reason error // nil if there is no obstacle
@@ -114,7 +114,7 @@ func (p *cleanPass) recordTime(seg *segment) int64 {
 	return ts
 }
 
-// noteObstacle reports an obstacle if the segments behind it would make a cleaning due.
+// noteObstacle reports an obstacle if the segments after it would make a compaction due.
 func (p *cleanPass) noteObstacle(o Obstacle, behind []segment, dirty, total int64) {
 	for i := range behind {
 		dirty, total = dirty+behind[i].size, total+behind[i].size
@@ -154,7 +154,7 @@ func (p *cleanPass) firstTimestamp(seg *segment) int64 {
 	return max(h.MaxTimestamp(), noTimestamp)
 }
 
-// rollIfLate closes the last segment, with the spill chain behind it, if their first record has
+// rollIfLate closes the last segment, with the spill chain after it, if their first record has
 // outlived the maximum lag. Otherwise only an append would, and a quiet partition gets none.
 func (p *cleanPass) rollIfLate() error {
 	if p.opts.MaxLagMs <= 0 || p.opts.MaxLagMs >= p.opts.NowMs {

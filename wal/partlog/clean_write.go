@@ -9,15 +9,15 @@ import (
 	"chronik/wal/vfs"
 )
 
-// cleaningSuffix marks a file that the cleaner has not finished. Open deletes
-// it, as every name that it does not know.
+// cleaningSuffix marks a file that compaction has not finished. Open deletes it, like any unknown
+// file.
 const cleaningSuffix = ".cleaning"
 
-// forEverMs, a century, is the longest that a tombstone is kept. The horizon may not
-// overflow, and clients compute the times of records from it, some of them in ns.
+// forEverMs, a century, is the longest that a tombstone is kept. The delete horizon must not
+// overflow, and clients derive record timestamps from it, some in nanoseconds.
 const forEverMs = 100 * 365 * 24 * 3600 * 1000
 
-// clean replaces a group of segments by one with what is kept of them. It returns [ErrChanged] if
+// clean replaces a group of segments with one compacted segment. It returns [ErrChanged] if
 // retention has removed some of them meanwhile.
 func (p *cleanPass) clean(group []segment) error {
 	p.l.generation++
@@ -35,7 +35,8 @@ func (p *cleanPass) clean(group []segment) error {
 	return errors.Join(err, w.remove())
 }
 
-// rewrite writes what is kept of a group, and reports whether that differs from it.
+// rewrite writes the retained records of a group and reports whether the result differs from the
+// group.
 func (p *cleanPass) rewrite(group []segment, w *cleanWriter) (changed bool, err error) {
 	last := &group[len(group)-1]
 	changed = p.copies || len(group) > 1 || min(last.end, p.end) != last.cleanEnd()
@@ -64,8 +65,8 @@ func (p *cleanPass) rewrite(group []segment, w *cleanWriter) (changed bool, err 
 	return changed, err
 }
 
-// keep returns what is kept of a batch: nothing, the batch itself, or a smaller
-// one that is valid until the next call. The batches of a log come in their order.
+// keep returns the retained part of a batch: nothing, the batch itself, or a smaller batch that is
+// valid until the next call. Batches must be passed in log order.
 func (p *cleanPass) keep(b batch.Batch) (batch.Batch, error) {
 	kept, err := p.reduce(b)
 	switch {
@@ -105,7 +106,7 @@ func (p *cleanPass) reduce(b batch.Batch) (batch.Batch, error) {
 	tombstones := false
 	kept, err := p.filter.Retain(b, batch.NoHorizon, func(r *batch.Record) bool {
 		if r.Key == nil {
-			return false // there is no later record that stands for it, nor will there be one
+			return false // no later record can ever supersede it
 		}
 		if latest, ok := p.keys.latest[hashOf(r.Key)]; ok && latest > r.Offset {
 			return false
@@ -133,10 +134,10 @@ type cleanWriter struct {
 	p    *cleanPass
 	f    vfs.File
 	path string
-	x    segIndex // of all that was added
-	buf  []byte   // of it, what is not written yet
-	end  int64    // of the segment, for those who finish it later
-	name string   // that it is to get; empty until it is finished
+	x    segIndex // covers everything added
+	buf  []byte   // added but not written yet
+	end  int64    // of the segment, if it is finished later
+	name string   // final name; empty until the file is finished
 }
 
 func newCleanWriter(p *cleanPass, base int64, suffix string) (*cleanWriter, error) {
@@ -172,7 +173,7 @@ func (w *cleanWriter) flush() error {
 	return w.p.rest(n)
 }
 
-// remove deletes a file that is not to count.
+// remove deletes a file that will not be installed.
 func (w *cleanWriter) remove() error {
 	w.f.Close()
 	fsys := w.p.s.opts.FS
@@ -184,7 +185,7 @@ func (w *cleanWriter) remove() error {
 	return err
 }
 
-// replace makes what was written durable, and puts it into the place of the group.
+// replace makes the new segment durable and installs it in place of the group.
 func (p *cleanPass) replace(group []segment, w *cleanWriter) error {
 	last := &group[len(group)-1]
 	seg, err := w.finish(last.end, min(last.end, p.end))
@@ -204,8 +205,8 @@ func (p *cleanPass) replace(group []segment, w *cleanWriter) error {
 	return nil
 }
 
-// finish makes what was written durable, and returns the segment that it is once it has its
-// name: up to end, and clean up to clean. It takes the log's present generation.
+// finish makes the file durable and returns the segment that it becomes once renamed: ending at
+// end, compacted up to clean, with the log's current generation.
 func (w *cleanWriter) finish(end, clean int64) (segment, error) {
 	s, l := w.p.s, w.p.l
 	if err := w.flush(); err != nil {
@@ -231,11 +232,11 @@ func (w *cleanWriter) finish(end, clean int64) (segment, error) {
 	return seg, err
 }
 
-// install gives finished files the names with which they count, in the order of their offsets,
-// and publishes the layout that plan makes with them. That is one step for all who write
-// files, so that no name ever tells of what is not so. It returns the files that are not
-// needed any more once the names are durable, or [ErrChanged] if plan finds no place.
-// revises gives the log a new revision, see [Origin].
+// install renames finished files to their final names, in offset order, and publishes the layout
+// that plan builds from them. Both happen under one hold of the writer lock, so no writer sees
+// names that disagree with the layout. It returns the replaced files, which may be removed once the
+// new names are durable, or [ErrChanged] if plan fails. If revises is set, the log gets a new
+// revision; see [Origin].
 func (s *Store) install(l *Log, files []*cleanWriter, segs []segment, revises bool, plan func(v *View) (*layout, []segment, bool)) ([]fileKey, error) {
 	doomed, err := s.rename(l, files, segs, revises, plan)
 	if err != nil {
@@ -290,8 +291,7 @@ func (s *Store) rename(l *Log, files []*cleanWriter, segs []segment, revises boo
 	return doomed, nil
 }
 
-// forgetSync takes a segment that is removed from what waits for a sync. Writer
-// lock held.
+// forgetSync removes a deleted segment from the files awaiting a sync. Writer lock held.
 func (s *Store) forgetSync(key fileKey) {
 	if e := s.syncFiles[key]; e != nil {
 		delete(s.syncFiles, key)
@@ -299,8 +299,8 @@ func (s *Store) forgetSync(key fileKey) {
 	}
 }
 
-// replaceSegments returns a layout with one segment in the place of several
-// neighbours. It returns false if some of them are not there any more.
+// replaceSegments returns a layout in which one segment replaces several adjacent ones. It returns
+// false if any of them no longer exists.
 func (p *cleanPass) replaceSegments(v *View, group []segment, by segment) (next *layout, doomed []segment, ok bool) {
 	l := p.l
 	if v.files == nil || p.emptied != l.emptied.Load() {

@@ -5,12 +5,11 @@ import (
 	"slices"
 )
 
-// Commit is called after the checkpoint that goes with the flush is durable.
-// It removes the files that the checkpoint does not need any more: those of
-// dropped partitions, segments below the log start offsets, emptied spill files
-// (R10). Spill files with newly deleted records are left to [Store.Sweep], and a
-// file that cannot be removed to the next open. It does nothing for a flush that
-// did not run or was replaced. Goroutine-safe, but not beside BeginFlush.
+// Commit must be called after the flush's checkpoint is durable. It removes the files that the
+// checkpoint no longer needs: those of dropped partitions, segments below the log start offsets,
+// and emptied spill files (R10). Spill files with newly deleted records are left to [Store.Sweep],
+// and files that cannot be removed to the next Open. Commit does nothing for a flush that did not
+// run or was superseded. Goroutine-safe, but it must not run concurrently with BeginFlush.
 func (f *Flush) Commit() {
 	s := f.store
 	if !f.ran.Load() || !s.current.CompareAndSwap(f, nil) {
@@ -39,7 +38,7 @@ func (f *Flush) Commit() {
 	s.wmu.Lock()
 	voids := s.idleVoids()
 	s.wmu.Unlock()
-	for _, name := range voids { // after the files that they are about
+	for _, name := range voids { // after the spill files that they refer to
 		s.countRemoval(s.opts.FS.Remove(filepath.Join(s.spillDir(), name)))
 	}
 	s.removeDropped(f.drops)

@@ -115,8 +115,8 @@ func (v *View) ReadChunk(from, to int64, maxBytes int) (Chunk, error) {
 // now would force that copy to start over. Goroutine-safe.
 func (l *Log) TakeCopied() bool { return l.copied.Swap(false) }
 
-// Frozen is a view that is read from one set of files, whatever the cleaner does meanwhile. The
-// caller keeps those files with [Store.Pin]. It belongs to one goroutine.
+// Frozen is a view that reads one fixed set of files, regardless of concurrent compaction. The
+// caller retains those files with [Store.Pin]. It belongs to one goroutine.
 type Frozen struct {
 	view    View
 	emptied uint64

@@ -1,84 +1,84 @@
-// Package partlog holds the logs of all partitions of one shard replica: the
-// record batches, from the moment they are applied until retention removes
-// them.
+// Package partlog stores the record batches of all partitions of one shard replica, from the moment
+// they are applied until retention removes them.
 //
-// A batch lives in one to three places. Append adds it to the tail, which is
-// memory that all partitions of the store fill together, or the log entry that
-// brought the batch. A [Flush] writes it behind: into its partition's segment if
-// there is enough to write, else into a spill file that many partitions share,
-// and from there into the segment once the partition has grown. The write-ahead
-// log of the node still has everything that no checkpoint covers; after a crash the
-// owner appends it again. A kept segment lies in that log's files (see keep.go).
+// Append adds a batch to the tail, the in-memory part of the log. Tail memory is either a chunk
+// shared by all partitions of the store or the Raft entry that carried the batch. A [Flush] later
+// writes the batch to one of three places:
+//
+//   - the partition's segment, if there is enough to write;
+//   - otherwise a spill file shared by many partitions, from which the batch moves to a segment
+//     once the partition has grown (spill_format.go);
+//   - a kept segment, which hard-links the write-ahead log's files instead of copying the batch
+//     (keep.go).
+//
+// A partition's contiguous batches in a spill file are an extent, and its extents in offset order
+// are its spill chain. The node's write-ahead log retains everything that no checkpoint covers;
+// after a crash the store's owner appends it again.
 //
 //	Append -> tail chunk --Run--> spill file --a later Run--> segment
 //	                     |--------Run, if large------------->'
 //	                     `--------Run, if the write-ahead log has long runs--> kept segment
 //	readers:  View = { log start, end, last stable, tail, files }   atomic pointer
 //
-// # Who calls what
+// # Goroutines
 //
-// One apply goroutine calls Create, Drop, BeginFlush, Lend, Append, AppendStable,
-// SetStable and AdvanceStart; Replace and Settle, too, when the state is taken
-// from another replica. One background goroutine calls Flush.Run and
-// then, when the checkpoint is durable, Flush.Commit and Sweep. Others may call
-// Log.Clean, Log.Verify and Log.Repair. Everything on [View],
-// and Store.Log, Pin, Log.View, may be called from anywhere.
+// One apply goroutine calls Create, Drop, BeginFlush, Lend, Append, AppendStable, SetStable and
+// AdvanceStart, and also Replace and Settle when restoring a snapshot. One background goroutine
+// calls Flush.Run and then, once the checkpoint is durable, Flush.Commit and Sweep. Other
+// goroutines may call Log.Clean, Log.Verify and Log.Repair. Store.Log, Store.Pin, Log.View and all
+// methods of [View] may be called from any goroutine.
 //
-// # How readers need no lock
+// # Lock-free reads
 //
-// A [View] is immutable. Whoever changes a partition publishes a new one with
-// compare-and-swap and starts over if another change came first; there are
-// two kinds of change and each has one owner:
+// A [View] is immutable. A writer publishes a new view with compare-and-swap and retries if another
+// change came first. There are two kinds of change, each with one owner:
 //
-//   - what the log holds (tail entries at the end, log start, last stable
-//     offset) belongs to the apply goroutine;
-//   - where its bytes are (segments, spill extents, the end of what is in
-//     files) belongs to the holder of the store's writer lock.
+//   - the log's contents (new tail entries, log start, last stable offset) belong to the apply
+//     goroutine;
+//   - the location of its bytes (segments, spill extents, the end of the data in files) belongs to
+//     the holder of the store's writer lock.
 //
-// Tail entries are added in place behind the length that published views
-// show, so that publishing costs one small allocation. Entries are dropped
-// from the front once they are in files; with a busy appender a copy and swap
-// from outside could lose for ever, so the dropper leaves a mark and the next
-// Append drops them itself. Memory is freed by the garbage collector when the
-// last view that shows it is gone.
+// Tail entries are appended in place, beyond the length that published views expose, so publishing
+// costs one small allocation. Entries are dropped from the front once they are in files. Against a
+// busy appender, a copy-and-swap from another goroutine could lose indefinitely, so that goroutine
+// leaves a mark and the next Append drops the entries. The garbage collector frees the memory when
+// no view refers to it.
 //
-// The simpler way, a mutex per log taken by readers, was not taken because a
-// fetch would wait for a flush of its partition, and because with tens of
-// thousands of partitions every fetch would take as many locks.
+// Readers take no per-log mutex because a fetch would then wait for a flush of its partition, and a
+// fetch of tens of thousands of partitions would take as many locks.
 //
 // # Locks
 //
-// The writer lock serialises everything that writes files: Flush.Run in
-// pieces of about 1 MiB and never during an fsync, appends over budget, and
-// the first look at a partition's directory. Below it are only leaf locks,
-// which protect a map, a list or the loading of one index, and under which
-// nothing of this package is called back.
+// The writer lock serializes everything that writes files: Flush.Run, in pieces of about 1 MiB and
+// never during an fsync; appends over the memory budget; and the first load of a partition's
+// directory. Below it are only leaf locks. They protect a map, a list or the loading of one index,
+// and nothing in this package is called back while they are held.
 //
-// # Crashes
+// # Crash safety
 //
-// The checkpoint names, per partition, log start and end ([Durable]); the
-// rest follows from the directories. Run syncs segments, then the names of
-// new files, then the spill file, whose footer is written last, before the
-// checkpoint is written; files are removed only after it (R10). So at open
-// everything below a checkpointed end is there, and what lies beyond it is
-// cut. Data is deterministic: whatever a file holds below the checkpointed
-// end is right, also if a flush put it there that did not get to its
-// checkpoint. That is why open needs no list of files, and why what a refused write
-// leaves behind must go before the next checkpoint (failed_write.go).
+// The checkpoint records each partition's log start and end ([Durable]); everything else is derived
+// from the directories. Before the checkpoint is written, Run syncs the segments, then the names of
+// new files, then the spill file, whose footer is written last. Files are removed only after the
+// checkpoint (R10). At open, everything below a checkpointed end is therefore present, and anything
+// beyond it is truncated.
 //
-// The cleaner ([Log.Clean]) rewrites segments below the checkpoint. The new file
-// is durable before it gets its name, which says what it replaces; the old
-// files go after the name is durable. Open takes the newest file for every
-// offset and deletes the others. [Log.Repair] and [Log.Rebuild] install another
-// replica's data in the same way. copy.go says when parts of two replicas' logs may be joined.
+// The data is deterministic: whatever a file holds below the checkpointed end is correct, even if
+// the flush that wrote it never reached its checkpoint. That is why Open needs no list of files,
+// and why the remains of a failed write must be removed before the next checkpoint
+// (failed_write.go).
 //
-// # Damage
+// Compaction ([Log.Clean]) rewrites segments below the checkpoint. A new file is durable before it
+// gets its name, which encodes the offsets that it replaces; the old files are removed after that
+// name is durable. Open uses the newest file for every offset and deletes the others. [Log.Repair]
+// and [Log.Rebuild] install another replica's data in the same way. copy.go explains when parts of
+// two replicas' logs may be joined.
 //
-// Wrong bytes, missing files and what the disk does not give are damage of the
-// partitions in there ([CorruptionError]), never an error of a flush. What is sound
-// moves on around them and leaves a hole that reads report, until [Log.Repair] fills it.
+// # Corruption
 //
-// Indexes are hints without a checksum; see the comment in index.go. Batches
-// read from files are checked for their order, their leader epoch and their
-// CRC-32C before they are served.
+// Invalid bytes, missing files and unreadable files count as corruption of the affected partitions
+// ([CorruptionError], "damage" in identifiers) and never fail a flush. Intact batches around them
+// are still moved. That leaves a hole, which reads report until [Log.Repair] fills it.
+//
+// Indexes are hints without a checksum; see index.go. Batches read from files are checked for
+// order, leader epoch and CRC-32C before they are served.
 package partlog

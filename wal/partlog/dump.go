@@ -10,12 +10,11 @@ import (
 	"chronik/wal/vfs"
 )
 
-// DumpSegment calls fn with the position and the bytes of each batch of a
-// segment's .log or .kept file, until fn returns an error, which it returns. It checks sizes
-// and the order of offsets, but not the CRC: fn sees a corrupt batch and may call VerifyCRC.
-// Offsets may have gaps unless the file's name says that it was never compacted. Bytes that
-// are no batch, or a compacted segment that is shorter than its name says, end it with a
-// *[CorruptionError]. b is valid during the call only.
+// DumpSegment calls fn with the position and bytes of each batch in a segment's .log or .kept file.
+// It stops at fn's first error and returns it. It checks sizes and offset order but not the CRC, so
+// fn sees corrupt batches and may call VerifyCRC. Offsets may have gaps unless the file's name
+// shows that it was never compacted. Bytes that are not a batch, or a compacted segment shorter
+// than its name says, cause a *[CorruptionError]. b is valid only during the call.
 func DumpSegment(fsys vfs.FS, path string, fn func(pos int64, b batch.Batch) error) error {
 	open := fsys.Open
 	if strings.HasSuffix(path, keptSuffix) {

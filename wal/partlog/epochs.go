@@ -9,7 +9,7 @@ type EpochStart struct {
 	Start int64
 }
 
-// Answer of EndOffsetForEpoch for a negative epoch.
+// Results of EndOffsetForEpoch for a negative epoch.
 const (
 	UndefinedEpoch  int32 = -1
 	UndefinedOffset int64 = -1

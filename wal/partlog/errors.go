@@ -5,9 +5,8 @@ import (
 	"fmt"
 )
 
-// Errors of this package. A read never answers "no data" because something
-// went wrong: at the end of the log it returns no bytes and no error, else
-// one of these or an error of the file system.
+// Errors of this package. A read never reports a failure as "no data": it returns no bytes and no
+// error only at the end of the log, and otherwise one of these errors or a file system error.
 var (
 	// ErrDropped is returned for a partition that was dropped.
 	ErrDropped = errors.New("partlog: partition was dropped")
@@ -28,8 +27,8 @@ var (
 	// ErrMalformed is returned by Log.Append for bytes that are not exactly one
 	// record batch of format 2.
 	ErrMalformed = errors.New("partlog: data is not exactly one record batch")
-	// ErrSync marks a failed fsync. It is final: what was not synced may be lost
-	// even if a later fsync succeeds, so the process must end (R12).
+	// ErrSync marks a failed fsync. It is final: unsynced data may be lost even if a later fsync
+	// succeeds, so the process must exit (R12).
 	ErrSync = errors.New("partlog: fsync failed")
 	// ErrFlushState is returned by Flush.Run for a flush that was replaced by a
 	// later one or has run already.
@@ -45,9 +44,8 @@ var (
 	errBadRecords = errors.New("records cannot be decoded")
 )
 
-// CorruptionError reports bytes that were durable and are damaged or gone.
-// They are never served. The owner takes the partition's replica offline and
-// rebuilds it from its peers.
+// CorruptionError reports previously durable bytes that are corrupt or missing. They are never
+// served. The owner takes the partition's replica offline and rebuilds it from its peers.
 type CorruptionError struct {
 	Path   string // file, or directory if a file is missing
 	Offset int64  // position in the file in bytes

@@ -2,11 +2,10 @@ package partlog
 
 import "cmp"
 
-// evict writes the oldest chunks to files and gives them back until the node
-// is within its budget or only the newest chunk is left (R14). If the
-// disk refuses, the data stays in memory: an applied batch must not be lost,
-// and slowing the leaders is the business of whoever watches the budget.
-// Apply goroutine only.
+// evict writes the oldest chunks to files and frees them, until the node is within its budget or
+// only the newest chunk is left (R14). If a write fails, the data stays in memory: an applied batch
+// must not be lost, and throttling the leaders is up to the code that monitors the budget. Apply
+// goroutine only.
 func (s *Store) evict() error {
 	for s.opts.Budget.over() {
 		c := s.oldestChunk()
@@ -28,8 +27,8 @@ func (s *Store) evict() error {
 	return nil
 }
 
-// Relieve does what the next append does for the budget, and tells if the disk refuses:
-// who can wait need not fill the memory. Apply goroutine only.
+// Relieve evicts as the next append would, but returns the write error, so that a caller that can
+// wait does not have to fill memory. Apply goroutine only.
 func (s *Store) Relieve() error { return s.evict() }
 
 // oldestChunk returns nil if there is none.
@@ -78,11 +77,10 @@ func (s *Store) writeLogs(logs []*Log, ends []int64) error {
 	return s.flushSpill()
 }
 
-// avoidSegments tells if the spill file takes the partition's bytes whatever
-// their size. One reason is that nobody has looked at its directory since open:
-// a replay that does so for thousands of partitions takes seconds longer. The
-// other is that so many segments wait for a sync, and are therefore kept open,
-// that another one would press on the bound of descriptors.
+// avoidSegments reports whether the partition's bytes go to the spill file regardless of their
+// size. There are two reasons. Its directory may not be loaded yet, and loading thousands of
+// directories would add seconds to a replay. Or so many segments are held open awaiting a sync that
+// another would strain the descriptor limit.
 func (s *Store) avoidSegments(l *Log) bool {
 	v := l.view.Load()
 	if !v.filesLoaded() {
@@ -94,15 +92,13 @@ func (s *Store) avoidSegments(l *Log) bool {
 	return len(v.files.segs) == 0 || s.syncFiles[l.segmentKey(&v.files.segs[len(v.files.segs)-1])] == nil
 }
 
-// evictRun is how much of a partition is written when a chunk with some of it
-// is evicted, if there is as much.
+// evictRun is the target number of bytes written per partition when a chunk is evicted.
 const evictRun = 256 << 10
 
-// evictEnd returns the offset up to which the partition is written when c is
-// evicted: all its batches in c, and then more until they make a run that is
-// worth a write of its own. With many partitions a chunk holds little of each;
-// without this most bytes would go to spill files first and from there to
-// segments.
+// evictEnd returns the offset up to which the partition is written when c is evicted: all its
+// batches in c, and further ones until the run is worth a separate write. With many partitions a
+// chunk holds little of each, and most bytes would otherwise be written to spill files first and to
+// segments later.
 func (v *View) evictEnd(c *chunk) (end int64) {
 	end = v.endIn(c)
 	n := int64(0)

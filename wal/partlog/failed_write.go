@@ -2,19 +2,18 @@ package partlog
 
 import "errors"
 
-// A write that the disk refuses may leave a file, or bytes behind the end of one, that no
-// view knows of. Open tells from the files what a partition has. So all of that must be
-// gone before the next checkpoint, with which it would count.
+// A failed write may leave a file, or bytes after the end of one, that no view refers to. Open
+// derives a partition's contents from its files, so the next checkpoint would make those remains
+// valid. They must be removed before it.
 
-// noteRefused notes a segment that the disk did not let us write as a whole. Writer lock
-// held.
+// noteRefused records a segment whose write failed. Writer lock held.
 func (s *Store) noteRefused(l *Log, key fileKey) {
 	s.refused[key] = l
 	s.opts.Files.removeKey(key) // its index may cover what is not published
 }
 
-// clearRefused removes what refused writes have left. What cannot be removed now is left to
-// the next flush. Writer lock held.
+// clearRefused removes the remains of failed writes. What cannot be removed now is left to the next
+// flush. Writer lock held.
 func (s *Store) clearRefused() error {
 	for key, l := range s.refused {
 		if err := s.clearSegment(l, key); err != nil {
@@ -25,11 +24,11 @@ func (s *Store) clearRefused() error {
 	return nil
 }
 
-// clearSegment makes a segment's file what the partition's view says of it.
+// clearSegment truncates or removes a segment's file to match the partition's view.
 func (s *Store) clearSegment(l *Log, key fileKey) error {
 	v := l.view.Load()
 	if v.dropped {
-		return nil // all of it goes
+		return nil // the whole directory will be removed
 	}
 	path := s.path(key)
 	if v.files != nil {
@@ -44,7 +43,7 @@ func (s *Store) clearSegment(l *Log, key fileKey) error {
 	return errors.Join(err, s.giveUp(logs))
 }
 
-// cutFile removes what a file has behind size.
+// cutFile truncates a file to size if it is longer.
 func (s *Store) cutFile(path string, size int64) error {
 	f, err := s.opts.FS.OpenReadWrite(path)
 	if err != nil {

@@ -14,12 +14,10 @@ const (
 	DefaultMaxIndexBytes = 64 << 20
 )
 
-// FileCache keeps the most recently used files of a node's stores open, with
-// the indexes that were loaded for them. Files are opened on first use. The
-// bound on descriptors can be passed only by files that are in use at that
-// moment: one for each read in progress, and those that a flush has written
-// and not synced yet. Goroutine-safe. Its lock is a leaf: nothing is called
-// while it is held, no file operation either.
+// FileCache keeps the most recently used files of a node's stores open, with their loaded indexes.
+// Files are opened on first use. Only files in use can exceed the descriptor limit: one for each
+// read in progress, and those that a flush has written but not yet synced. Goroutine-safe. Its lock
+// is a leaf: nothing is called while it is held, not even a file operation.
 type FileCache struct {
 	maxFiles      int
 	maxIndexBytes int64
@@ -51,8 +49,8 @@ func (c *FileCache) Open() int {
 	return len(c.files)
 }
 
-// fileKey names a segment of a partition, or a spill file: those have
-// partition spillPartition and their number as base.
+// fileKey identifies a partition's segment or a spill file. Spill files have partition
+// spillPartition and their number as base.
 type fileKey struct {
 	store, partition uint64
 	base             int64
@@ -149,7 +147,7 @@ func (c *FileCache) release(e *cachedFile) {
 	closeAll(victims)
 }
 
-// setIndex makes x the index of e, which the caller holds, and charges it.
+// setIndex makes x the index of e, which the caller holds, and accounts for its memory.
 func (c *FileCache) setIndex(e *cachedFile, x *segIndex) {
 	e.index.Store(x)
 	cost := x.memory()
@@ -200,7 +198,7 @@ func (c *FileCache) insert(e *cachedFile) []*cachedFile {
 	c.files[e.key] = e
 	e.prev, e.next = &c.lru, c.lru.next
 	e.prev.next, e.next.prev = e, e
-	e.refs++ // not its own victim
+	e.refs++ // so that it is not evicted itself
 	victims := c.evict()
 	e.refs--
 	return victims
@@ -215,7 +213,7 @@ func (c *FileCache) touch(e *cachedFile) {
 	e.prev.next, e.next.prev = e, e
 }
 
-// evict takes the least recently used files that nobody uses out of the
+// evict takes the least recently used files that are not in use out of the
 // cache until it is within its bounds.
 func (c *FileCache) evict() (victims []*cachedFile) {
 	for e := c.lru.prev; e != &c.lru && (len(c.files) > c.maxFiles || c.indexBytes > c.maxIndexBytes); {
@@ -228,7 +226,7 @@ func (c *FileCache) evict() (victims []*cachedFile) {
 	return victims
 }
 
-// unlink takes e out of the cache, and appends it to victims if nobody uses it.
+// unlink takes e out of the cache, and appends it to victims if it is not in use.
 func (c *FileCache) unlink(e *cachedFile, victims []*cachedFile) []*cachedFile {
 	if e.removed {
 		return victims

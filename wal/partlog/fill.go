@@ -6,10 +6,9 @@ import (
 	"slices"
 )
 
-// Pin keeps the files that views show at this moment, also when retention or a
-// rewrite makes them superfluous, until release is called. Files of dropped
-// partitions go all the same. While pins overlap nothing is removed.
-// Goroutine-safe.
+// Pin retains the files that current views refer to until release is called, even if retention or a
+// rewrite makes them obsolete. Files of dropped partitions are still removed. While pins overlap,
+// nothing else is removed. Goroutine-safe.
 func (s *Store) Pin() (release func()) {
 	s.mu.Lock()
 	s.pins++
@@ -36,8 +35,7 @@ func (s *Store) unpin(partition uint64) {
 	s.pinned = slices.DeleteFunc(s.pinned, func(key fileKey) bool { return key.partition == partition })
 }
 
-// Load looks at the partition's files if nobody has yet, and returns the
-// damage that is known of them.
+// Load loads the partition's directory if necessary and returns any known corruption.
 func (l *Log) Load() error {
 	if _, err := l.loadedFiles(l.view.Load()); err != nil {
 		return err
@@ -48,8 +46,8 @@ func (l *Log) Load() error {
 	return nil
 }
 
-// Dropped tells if an id was dropped and its files wait for a checkpoint:
-// until then it can be neither created nor replaced. Goroutine-safe.
+// Dropped reports whether an id was dropped and its files are waiting for a checkpoint. Until then
+// the id can be neither created nor replaced. Goroutine-safe.
 func (s *Store) Dropped(id uint64) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -57,16 +55,13 @@ func (s *Store) Dropped(id uint64) bool {
 	return waits
 }
 
-// Replace makes a partition an empty log that begins at start, whatever it
-// held, and creates it if it is unknown. Unlike everything else here it
-// removes files at once (R10 does not bind it): it is for a replica whose
-// state is replaced by a snapshot, which is complete on the local disk and is
-// read again after a crash. Open then finds the partition damaged, cut or
-// filled in part, and [Log.Load] tells which.
+// Replace resets a partition to an empty log that starts at start, creating it if it is unknown.
+// Unlike all other operations it removes files immediately (R10 does not apply). It is meant for
+// restoring a snapshot that is complete on the local disk and is read again after a crash. Open
+// then finds the partition corrupt, truncated or partly filled, and [Log.Load] reports which.
 //
-// The log stays the same for those who hold it. Views taken before go on as
-// far as the tail and open files carry them, and else say that their offsets
-// are out of range. No flush may be running. Apply goroutine only.
+// The *Log stays valid for its holders. Earlier views keep serving from the tail and from open
+// files, and otherwise return ErrOffsetOutOfRange. No flush may be running. Apply goroutine only.
 func (s *Store) Replace(id uint64, start int64) (*Log, error) {
 	l := s.Log(id)
 	if l == nil {
@@ -102,7 +97,7 @@ func (s *Store) Replace(id uint64, start int64) (*Log, error) {
 	return l, nil
 }
 
-// empty publishes a view of nothing that begins at start. Writer lock held.
+// empty publishes an empty view that starts at start. Writer lock held.
 func (l *Log) empty(start int64) {
 	l.openEnd, l.chain, l.unread = start, chainStart{base: -1}, false
 	l.ckptStart.Store(start)
@@ -126,12 +121,11 @@ func (l *Log) empty(start int64) {
 	l.markDirty()
 }
 
-// ErrIncomplete is returned by Log.Settle for a log that does not end where it
-// should.
+// ErrIncomplete is returned by Log.Settle for a log that does not end at the expected offset.
 var ErrIncomplete = errors.New("partlog: log end does not match the partition state")
 
-// Settle publishes log start, last stable offset, epochs and aborted transactions of a log that was
-// filled up to end, as the state that goes with it says. Apply goroutine only.
+// Settle publishes the log start, last stable offset, epochs and aborted transactions from d for a
+// log that has been filled up to d.End. Apply goroutine only.
 func (l *Log) Settle(d Durable) error {
 	if v := l.view.Load(); v.dropped || v.end != d.End || d.LogStart > v.end {
 		return fmt.Errorf("partition %d ends at offset %d, expected %d: %w", l.id, v.end, d.End, ErrIncomplete)

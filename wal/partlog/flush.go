@@ -11,10 +11,9 @@ import (
 	"sync/atomic"
 )
 
-// Flush makes durable what the partitions held when it began. It goes
-// through BeginFlush, Run, a durable checkpoint, Commit, in this order; only
-// one is on its way at a time. A flush that did not get to Commit is simply
-// followed by another one, which covers its partitions too.
+// Flush makes durable what the partitions held when it began. The steps are BeginFlush, Run, a
+// durable checkpoint and Commit, in that order, and only one flush is in progress at a time. If a
+// flush does not reach Commit, the next one also covers its partitions.
 type Flush struct {
 	store    *Store
 	captures []capture
@@ -27,16 +26,15 @@ type Flush struct {
 	dead []*spillFile
 }
 
-// capture is what a partition was when the flush began.
+// capture is a partition's offset range when the flush began.
 type capture struct {
 	log        *Log
 	start, end int64
 }
 
-// BeginFlush captures the ends and log start offsets of all partitions that
-// changed since the last flush began. The checkpoint that goes with it must
-// record exactly the state of this moment. It costs time in the number of
-// those partitions only. The previous flush must not be running. Apply
+// BeginFlush captures the ends and log start offsets of all partitions that changed since the last
+// flush began. The corresponding checkpoint must record exactly the state at this moment. The cost
+// is linear in the number of changed partitions. The previous flush must not be running. Apply
 // goroutine only.
 func (s *Store) BeginFlush() *Flush {
 	f := &Flush{store: s, prev: s.current.Load()}
@@ -57,7 +55,7 @@ func (s *Store) BeginFlush() *Flush {
 	}
 	clear(s.dirty)
 	s.dirty, s.drops = s.dirty[:0], nil
-	s.stopFilling() // so that all of it can be given back
+	s.stopFilling() // so that the flush can free the whole chunk
 	s.current.Store(f)
 	return f
 }
@@ -65,16 +63,14 @@ func (s *Store) BeginFlush() *Flush {
 // Partitions returns the number of partitions that the flush covers.
 func (f *Flush) Partitions() int { return len(f.captures) }
 
-// Run writes what was captured and makes it durable: large runs to segments,
-// remainders to one spill file, then an fsync of all files and directories,
-// then the footer of the spill file. It writes in pieces of about 1 MiB and
-// calls Options.Pace between them (R15). It blocks on the disk; background
-// goroutine.
+// Run writes the captured batches and makes them durable. Large runs go to segments and remainders
+// to one spill file; it then syncs all files and directories and finally writes the spill file's
+// footer. It writes in pieces of about 1 MiB and calls Options.Pace between them (R15). It blocks
+// on the disk; call it from the background goroutine.
 //
-// An error that is [ErrSync] is final: every later Run returns it, and the
-// process must end (R12). After any other error, such as a full disk, all
-// data is still in memory or in files and the next flush tries again. Damage
-// found in a partition is no error here, see Options.OnDamage.
+// [ErrSync] is final: every later Run returns it, and the process must exit (R12). After any other
+// error, such as a full disk, all data is still in memory or in files, and the next flush tries
+// again. Corruption in a partition is not an error here; see Options.OnDamage.
 func (f *Flush) Run(ctx context.Context) error {
 	s := f.store
 	if err := s.failure(); err != nil {
@@ -122,9 +118,9 @@ func (f *Flush) Run(ctx context.Context) error {
 // the writer lock.
 const groupPartitions = 256
 
-// writeGroup writes a piece of each partition from the front of captures until
-// about a piece is written in all. It returns how many it went through, and appends
-// those with more to write to again.
+// writeGroup writes one piece for each of the leading captures, until about pieceBytes are written
+// in total. It returns the number of captures handled and appends those with more to write to
+// again.
 func (s *Store) writeGroup(captures []capture, again *[]capture) (done int, bytes int64, err error) {
 	s.wmu.Lock()
 	defer s.wmu.Unlock()
@@ -143,16 +139,15 @@ func (s *Store) writeGroup(captures []capture, again *[]capture) (done int, byte
 	return done, bytes, s.flushSpill()
 }
 
-// releaseWritten gives back the tail memory of what is in files now. The log still
-// has it: a crash before the checkpoint loses nothing.
+// releaseWritten frees the tail memory of batches that are now in files. The write-ahead log still
+// has them, so a crash before the checkpoint loses nothing.
 func (s *Store) releaseWritten(captures []capture) {
 	for i := range captures {
 		captures[i].log.release(captures[i].end)
 	}
 }
 
-// rest syncs what was written if that is much, and pauses as Options.Pace
-// says.
+// rest syncs if enough has been written, and then calls Options.Pace.
 func (s *Store) rest(ctx context.Context, bytes int64) error {
 	s.wmu.Lock()
 	due := s.syncDue()
@@ -170,8 +165,8 @@ func (s *Store) rest(ctx context.Context, bytes int64) error {
 	return ctx.Err()
 }
 
-// syncDue tells if what was written should be synced before more is: there
-// is much of it, or it keeps many files open. Writer lock held.
+// syncDue reports whether to sync before writing more, because many bytes are unsynced or many
+// files are held open. Writer lock held.
 func (s *Store) syncDue() bool {
 	return s.unsyncedBytes >= s.opts.SyncBytes || len(s.syncFiles) >= max(1, s.opts.Files.maxFiles/2)
 }
@@ -238,15 +233,14 @@ func (s *Store) syncWritten() error {
 }
 
 const (
-	// syncTogether is how many files are synced at once: the file system and
-	// the disk serve them with one journal commit and one flush, where one
-	// after the other costs one each.
+	// syncTogether is the number of files synced concurrently. The file system and the disk serve
+	// them with one journal commit and one flush, whereas sequential syncs cost one each.
 	syncTogether = 16
-	// syncInTurn is how many files are worth a goroutine.
+	// syncInTurn is the minimum number of files per goroutine.
 	syncInTurn = 8
 )
 
-// together syncs files, syncTogether at once. It returns the first error.
+// together syncs files on up to syncTogether goroutines and returns the first error.
 func together[T any](files []T, sync1 func(T) error) error {
 	parts := slices.Collect(slices.Chunk(files, max(syncInTurn, (len(files)+syncTogether-1)/syncTogether)))
 	errs := make([]error, len(parts))
@@ -264,8 +258,7 @@ func together[T any](files []T, sync1 func(T) error) error {
 	return cmp.Or(errs...)
 }
 
-// inherit takes over the spill files that earlier flushes found dead and did
-// not get to remove.
+// inherit takes over the dead spill files that earlier flushes did not remove.
 func (f *Flush) inherit() {
 	f.store.wmu.Lock()
 	defer f.store.wmu.Unlock()
@@ -276,15 +269,14 @@ func (f *Flush) inherit() {
 	f.prev = nil
 }
 
-// unsynced is what a flush takes from the writer state to make it durable.
+// unsynced is the part of the writer state that a flush must make durable.
 type unsynced struct {
 	paths, dirs map[string]struct{}
 	spills      []*spillWriter
 }
 
-// makeDurable syncs all that was written until now, in the order that the
-// spill format promises: segments and indexes, their directories, then the
-// spill file.
+// makeDurable syncs everything written so far, in the order that the spill format requires:
+// segments and indexes, their directories, then the spill file.
 func (f *Flush) makeDurable() error {
 	s := f.store
 	s.wmu.Lock()
@@ -320,8 +312,8 @@ func (f *Flush) makeDurable() error {
 	return err
 }
 
-// putBack returns what could not be made durable to the writer state, so that
-// the next flush tries again and Close lets go of the files.
+// putBack returns unsynced work to the writer state, so that the next flush retries it and Close
+// releases the files.
 func (s *Store) putBack(u unsynced) {
 	s.wmu.Lock()
 	defer s.wmu.Unlock()
@@ -330,8 +322,8 @@ func (s *Store) putBack(u unsynced) {
 	s.unsealed = append(s.unsealed, u.spills...)
 }
 
-// syncNamed syncs files that are not kept open, and directories. They may be
-// gone: their partition was dropped. A failed sync is final.
+// syncNamed syncs directories, and files that are not held open. They may be missing if their
+// partition was dropped. A failed sync is final.
 func (s *Store) syncNamed(paths, dirs map[string]struct{}) error {
 	err := together(slices.Sorted(maps.Keys(paths)), func(path string) error {
 		f, err := s.opts.FS.OpenReadWrite(path)

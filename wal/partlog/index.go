@@ -49,7 +49,7 @@ type timeEntry struct {
 }
 
 // segIndex is a segment's index in memory. A published one is immutable; its
-// successor shares the arrays and has more entries behind.
+// successor shares the arrays and has more entries.
 type segIndex struct {
 	base     int64
 	interval int64
@@ -63,10 +63,10 @@ type segIndex struct {
 	maxTsRel uint32
 	// sinceLast is how many bytes were covered since the last offset entry.
 	sinceLast int64
-	// timesKnown tells if times and maxTs are right. They are not after an
-	// index that was not synced was loaded for the offsets alone.
+	// timesKnown is set if times and maxTs are valid. They are not after an unsynced index was
+	// loaded for its offsets only.
 	timesKnown bool
-	// damage is set if the log cannot be walked up to where it should end.
+	// damage is set if the log cannot be scanned up to its expected end.
 	damage *CorruptionError
 	// rebuilt: made from the log alone.
 	rebuilt bool
@@ -76,8 +76,8 @@ type segIndex struct {
 	// list is the memory that the list of a kept segment takes, in bytes.
 	list int64
 
-	// How many entries the files hold already, and if they hold more bytes
-	// than those. Used by the writer.
+	// The number of entries already in the files, and whether the files have bytes beyond them.
+	// Used by the writer.
 	diskOffsets, diskTimes int
 	diskExcess             bool
 }
@@ -91,7 +91,7 @@ func (x *segIndex) memory() int64 {
 	return int64(cap(x.offsets))*8 + int64(cap(x.times))*16 + x.list
 }
 
-// add covers the batch that follows, of which b needs only the header.
+// add extends the index by the next batch. b needs only the header.
 func (x *segIndex) add(b batch.Batch) {
 	last := b.LastOffset()
 	if ts := b.MaxTimestamp(); ts > x.maxTs {
@@ -172,8 +172,8 @@ func encodeTimeEntries(entries []timeEntry) []byte {
 	return dst
 }
 
-// parseOffsetEntries returns the longest prefix of entries that can be right
-// for a segment of size bytes whose offsets are below base + relEnd.
+// parseOffsetEntries returns the longest prefix of entries that is plausible for a segment of size
+// bytes whose offsets are below base + relEnd.
 func parseOffsetEntries(b []byte, size, relEnd int64) []offsetEntry {
 	entries := make([]offsetEntry, 0, len(b)/offsetEntryBytes)
 	for ; len(b) >= offsetEntryBytes; b = b[offsetEntryBytes:] {

@@ -9,29 +9,28 @@ import (
 	"chronik/protocol/batch"
 )
 
-// EntryLog is the write-ahead log of the entries that were lent (see [Store.Lend]), in
-// files of which the store may keep some by a second name (vfs.FS.Link).
+// EntryLog is the write-ahead log that holds the lent entries (see [Store.Lend]). The store may
+// keep some of its files by hard-linking them (vfs.FS.Link).
 type EntryLog interface {
-	// Complete has the log go on in the next file, so that all entries so far lie in
-	// complete ones. Any error is final.
+	// Complete rolls the log to the next file, so that all entries so far are in complete files.
+	// Any error is final.
 	Complete() error
-	// Locate returns the path of the complete file with an entry, how many bytes of it hold
-	// records, and where in it the entry ends; false if there is none. The path is never
-	// used again.
+	// Locate returns the path of the complete file that contains an entry, the number of bytes in
+	// it that hold records, and the position where the entry ends. It returns false if there is no
+	// such file. The path is never reused.
 	Locate(index uint64) (path string, used, end int64, ok bool)
-	// Recycle takes back a file that was kept and that nobody reads. It returns false if
-	// it has no use for it or others keep it.
+	// Recycle takes back a kept file that has no more readers. It returns false if the log does not
+	// need the file or it has other hard links.
 	Recycle(path string) bool
 }
 
-// keepShare says how much of a log file must be ours: one part of so many. The rest, which
-// belongs to other shards or to nobody, takes space, too.
+// keepShare requires at least 1/keepShare of a log file to be this store's batches. The rest
+// belongs to other shards or is unused, but still takes disk space.
 const keepShare = 4
 
-// keep has the captured batches stay where the write-ahead log has them, as kept
-// segments, if they lie there in long runs. That costs a few small files where a copy
-// would write everything a second time. What is left to the caller has short runs, or
-// was copied when it was appended.
+// keep turns captured batches that form long runs in the write-ahead log into kept segments. That
+// costs a few small files instead of writing everything a second time. It leaves short runs, and
+// batches that were copied on append, to the caller.
 func (s *Store) keep(ctx context.Context, captures []capture) error {
 	if s.opts.Log == nil || !s.worthKeeping(captures) {
 		return nil
@@ -56,8 +55,8 @@ func (s *Store) keep(ctx context.Context, captures []capture) error {
 	return nil
 }
 
-// worthKeeping tells if so much was captured in long runs that it is worth a log file
-// that ends early. What partitions with short ones have does not count.
+// worthKeeping reports whether enough was captured in long runs to justify rolling the write-ahead
+// log early. Partitions with short runs do not count.
 func (s *Store) worthKeeping(captures []capture) bool {
 	var long int64
 	for i := range captures {
@@ -70,7 +69,7 @@ func (s *Store) worthKeeping(captures []capture) bool {
 	return long >= s.opts.KeepBytes
 }
 
-// keeper finds out what one flush keeps.
+// keeper decides what one flush keeps.
 type keeper struct {
 	s      *Store
 	places map[*chunk]place
@@ -83,8 +82,8 @@ type logFile struct {
 	used, ours int64 // bytes
 }
 
-// place is where a lent entry lies; file is nil if it was not lent or the log does not
-// have it in a complete file.
+// place is the location of a lent entry. file is nil if the entry was not lent or is not in a
+// complete log file.
 type place struct {
 	file *logFile
 	pos  int64
@@ -114,7 +113,7 @@ func (k *keeper) survey(c capture) {
 	}
 }
 
-// keep goes through the dirty batches of a partition, and writes those in between that
+// keep turns a partition's dirty batches into kept segments, and writes the batches in between that
 // cannot be kept.
 func (k *keeper) keep(ctx context.Context, c capture) error {
 	s, l := k.s, c.log
@@ -157,16 +156,16 @@ type keptRun struct {
 	batches int
 	logs    []string
 	pieces  []piece
-	// rest are the batches in between that are not in a log file, or in one that is not
-	// worth keeping. They get a file of their own, the last one of the segment.
+	// rest holds the batches in between that are not in a log file worth keeping. They are written
+	// to a separate file, the segment's last.
 	rest []byte
 }
 
-// restFile stands for the number of that file until all others are known.
+// restFile is a placeholder for that file's number until all others are known.
 const restFile = math.MaxUint32
 
-// run returns the longest run of batches from the i-th of the tail on that can be one
-// kept segment, or an empty one if the first of them cannot be kept.
+// run returns the longest run of batches from tail entry i on that can form one kept segment. The
+// run is empty if the first batch cannot be kept.
 func (k *keeper) run(v *View, i int, end int64) *keptRun {
 	r := &keptRun{x: *newSegIndex(v.tail[i].base, k.s.opts.IndexIntervalBytes), firstTs: v.tail[i].maxTs}
 	roll := k.s.opts.rolling(v.log.id)
@@ -214,8 +213,8 @@ func (r *keptRun) add(file uint32, pos int64, b batch.Batch) {
 	r.batches++
 }
 
-// worth tells if reading the run from the log files costs little more than from a
-// segment, and if it is worth their further names.
+// worth reports whether reading the run from the log files costs little more than reading a
+// segment, and whether the run is large enough to justify its hard links.
 func (r *keptRun) worth(o *Options) bool {
 	return r.batches > 0 && r.x.size >= int64(len(r.pieces))*int64(o.KeepRunBytes) && r.x.size-int64(len(r.rest)) >= int64(len(r.logs))*int64(o.SpillBytes)
 }
@@ -245,8 +244,8 @@ func (s *Store) writeUpTo(ctx context.Context, l *Log, upTo int64) error {
 	}
 }
 
-// publishKept makes a run the partition's last segment, unless an append has written some
-// of it meanwhile. If the file system refuses, the run is left to be written.
+// publishKept makes a run the partition's last segment, unless an append has written part of it
+// meanwhile. If the file system returns an error, the run is left to be copied.
 func (s *Store) publishKept(l *Log, r *keptRun) error {
 	s.wmu.Lock()
 	defer s.wmu.Unlock()
@@ -271,7 +270,7 @@ func (s *Store) publishKept(l *Log, r *keptRun) error {
 	if err := s.writeKept(path, r, body.encode(seg)); err != nil {
 		s.opts.Metrics.keepErrors.Inc()
 		s.noteRefused(l, l.segmentKey(&seg))
-		return nil // writing the run shows if the disk is at fault
+		return nil // copying the run will show whether the disk is at fault
 	}
 	s.syncDirs[s.dirOf(path)], s.syncDirs[s.opts.Dir] = struct{}{}, struct{}{}
 	next := &layout{loaded: true, segs: append(segs, seg)}
@@ -284,8 +283,7 @@ func (s *Store) publishKept(l *Log, r *keptRun) error {
 	return nil
 }
 
-// sealLast returns a copy of segs of which the last one is not appended to any more.
-// Writer lock held.
+// sealLast returns a copy of segs with the last segment sealed. Writer lock held.
 func (s *Store) sealLast(l *Log, segs []segment) ([]segment, error) {
 	out := make([]segment, len(segs), len(segs)+1)
 	copy(out, segs)
@@ -309,8 +307,8 @@ func (s *Store) sealLast(l *Log, segs []segment) ([]segment, error) {
 	return out, nil
 }
 
-// ended tells if b must not get into the segment that x covers, whose first batch has
-// that max timestamp.
+// ended reports whether b must start a new segment after the one that x covers, whose first batch
+// has the max timestamp firstTs.
 func (r Rolling) ended(x *segIndex, firstTs int64, b batch.Batch) bool {
 	return x.size > 0 && (x.size+int64(len(b)) > r.Bytes || b.LastOffset()-x.base > math.MaxInt32 ||
 		(firstTs >= 0 && b.MaxTimestamp()-firstTs > r.Millis))

@@ -17,7 +17,7 @@ import (
 // maxKeptBytes bounds a kept segment: positions in it take 32 bits.
 const maxKeptBytes = math.MaxInt32
 
-// keptFile reads a kept segment like the log of any other one.
+// keptFile presents a kept segment as an ordinary segment file.
 type keptFile struct {
 	vfs.File // the .kept file
 	fs       vfs.FS
@@ -27,7 +27,7 @@ type keptFile struct {
 	ahead atomic.Int64 // where the last prefetch ended
 }
 
-// openKept opens a kept segment. What is damaged is a *[CorruptionError].
+// openKept opens a kept segment. It returns a *[CorruptionError] for an invalid file.
 func openKept(fsys vfs.FS, path string, reading *sync.RWMutex) (vfs.File, error) {
 	f, err := fsys.Open(path)
 	if err != nil {
@@ -83,15 +83,14 @@ func readKeptHead(f vfs.File, path string) (keptHead, error) {
 // Size returns the bytes of the segment.
 func (k *keptFile) Size() (int64, error) { return k.size, nil }
 
-// Limits of reading ahead: the pieces lie apart, so the system does not see that they
-// are read one after the other.
+// Readahead limits. The pieces are not contiguous, so the kernel does not detect sequential reads.
 const (
-	prefetchFrom  = 128 << 10 // a shorter read looks for something
+	prefetchFrom  = 128 << 10 // a shorter read is a lookup
 	prefetchAhead = 1 << 20
 )
 
-// ReadAt reads from the log files, which are open during the call only: a segment may
-// have hundreds of them.
+// ReadAt reads from the log files. They are open only during the call, because a segment may have
+// hundreds.
 func (k *keptFile) ReadAt(b []byte, off int64) (n int, err error) {
 	k.reading.RLock()
 	defer k.reading.RUnlock()
@@ -119,7 +118,7 @@ func (k *keptFile) ReadAt(b []byte, off int64) (n int, err error) {
 	return n, err
 }
 
-// prefetch has the system read on up to an offset, from where it was told to last time.
+// prefetch requests readahead up to an offset, continuing from the previous request.
 func (k *keptFile) prefetch(logs *keptLogs, from, to int64) error {
 	if ahead := k.ahead.Swap(to); ahead > from && ahead <= to {
 		from = ahead
@@ -139,7 +138,7 @@ type keptPart struct {
 	pos, len int64 // in the log file
 }
 
-// each calls fn for where the n bytes at off lie, as far as the segment has them.
+// each calls fn for the locations of the n bytes at off, up to the end of the segment.
 func (k *keptFile) each(off, n int64, fn func(keptPart) error) error {
 	end := min(off+n, k.size)
 	i := sort.Search(len(k.pieces), func(i int) bool { return int64(k.pieces[i].start) > off }) - 1
@@ -186,8 +185,7 @@ func (o *keptLogs) close() {
 	}
 }
 
-// keptLogPath returns the name under which the segment with that .kept file keeps a log
-// file.
+// keptLogPath returns the path of the hard link to a log file for the segment with that .kept file.
 func keptLogPath(kept string, file int) string {
 	return fmt.Sprintf("%s.%d%s", strings.TrimSuffix(kept, keptSuffix), file, keptLogSuffix)
 }
@@ -199,9 +197,8 @@ func parseKeptLogName(name string) (kept string, ok bool) {
 	return stem + keptSuffix, ok && dot
 }
 
-// writeKept creates the files of a kept segment: a second name for each log file, one for
-// the batches that are in none, and the .kept file.
-// Writer lock held.
+// writeKept creates the files of a kept segment: a hard link to each log file, one file for the
+// remaining batches, and the .kept file. Writer lock held.
 func (s *Store) writeKept(path string, r *keptRun, content []byte) error {
 	err := s.opts.FS.MkdirAll(filepath.Dir(path))
 	for i := 0; i < len(r.logs) && err == nil; i++ {
@@ -216,7 +213,7 @@ func (s *Store) writeKept(path string, r *keptRun, content []byte) error {
 	return err
 }
 
-// writeNew creates a file that becomes durable with the flush under way. Writer lock held.
+// writeNew creates a file that becomes durable with the current flush. Writer lock held.
 func (s *Store) writeNew(path string, b []byte) error {
 	s.syncPaths[path] = struct{}{}
 	f, err := s.opts.FS.Create(path)

@@ -6,10 +6,10 @@ import (
 	"hash/crc32"
 )
 
-// A kept segment has no log of its own. Its batches stay where the write-ahead log
-// has put them, in files that the partition keeps under a second name (see keep.go); the
-// few that are in none of them have a file of the segment's own, the last one. A .kept
-// file says where: its pieces, back to back, are the bytes of the segment.
+// A kept segment has no log file. Its batches stay in files of the write-ahead log, which
+// the partition hard-links (see keep.go). The few batches that are in none of them go to
+// a separate file, the segment's last. A .kept file lists the locations: its pieces,
+// concatenated, are the bytes of the segment.
 // Integers are big endian.
 //
 //	 0       8         12    16     20      24       28        32      36     40

@@ -8,17 +8,16 @@ import (
 	"sync/atomic"
 )
 
-// layout says which files hold a partition's bytes. It is immutable; a
-// changed one is published with a new view. In offset order: segments, then
-// the chain of spill extents, then the tail. Where they leave a hole, which may be in the
-// chain, bytes
-// are missing and reading there is a [CorruptionError].
+// layout lists the files that hold a partition's bytes. It is immutable; a changed layout is
+// published with a new view. In offset order, a log consists of segments, the chain of spill
+// extents, and the tail. Reading in a hole between them, or within the chain, returns a
+// [CorruptionError].
 type layout struct {
-	loaded bool // false: only spill is known, the directory was not looked at yet
+	loaded bool // false: only spill is known, the directory is not loaded yet
 	segs   []segment
 	spill  []spillExtent
-	// spare are extents that may have what segments or chain have lost. Only a partition
-	// whose directory was not looked at has any.
+	// spare are extents that may hold batches missing from the segments or the chain. Only a
+	// partition whose directory is not loaded has any.
 	spare []spillExtent
 
 	// oldestMaxTs caches the max timestamp of segs[0], plus one, for
@@ -26,8 +25,8 @@ type layout struct {
 	oldestMaxTs atomic.Int64
 }
 
-// segment is one segment of a partition as of a layout. Its offsets are
-// [base, end). One that was compacted may lack some of them, at its end, too.
+// segment is one segment of a partition in a layout. Its offsets are [base, end). A compacted
+// segment may lack some of them, including the last ones.
 type segment struct {
 	base, end int64
 	size      int64 // bytes that are valid
@@ -36,11 +35,11 @@ type segment struct {
 	firstTs   int64  // max timestamp of the first batch that has one; unknownTs: ask the log
 	sealed    bool   // never appended to again
 	kept      bool   // its bytes are in files of the write-ahead log
-	logs      uint32 // how many of those; 0 if its list is damaged
+	logs      uint32 // number of those files; 0 if its piece list is corrupt
 }
 
-// compacted says how the cleaner made a segment; zero for one that was written
-// by a flush. It is part of the file's name.
+// compacted describes a segment written by compaction; it is zero for one written by a flush. It is
+// part of the file's name.
 type compacted struct {
 	generation int64 // counts the cleaner's segments of a partition from 1
 	end        int64 // of the segment
@@ -50,7 +49,7 @@ type compacted struct {
 	size  int64 // bytes of the segment
 }
 
-// gaps tells if offsets may be missing.
+// gaps reports whether offsets may be missing.
 func (seg *segment) gaps() bool { return seg.compacted.generation > 0 }
 
 // cleanEnd returns the offset below which the segment is clean.
@@ -99,8 +98,8 @@ func extentBytes(extents []spillExtent) (n int64) {
 }
 
 // Names of files. A segment's three files are named by its base offset in 20
-// digits, as in Kafka. One that the cleaner made has more numbers in its name,
-// because it takes the place of several others in one step: end, clean end,
+// digits, as in Kafka. One written by compaction has more numbers in its name,
+// because it replaces several others in one step: end, clean end,
 // bytes and generation.
 //
 //	00000000000000004711.log
@@ -163,8 +162,8 @@ func parseName(name, suffix string) (int64, bool) {
 	return n, err == nil && n >= 0
 }
 
-// parseSegmentName returns what the name of a segment's log says, without what
-// only the directory tells: the end of a segment that was not compacted.
+// parseSegmentName returns the segment that a file name describes. The end of an uncompacted
+// segment is left unset, because it follows from the other files in the directory.
 func parseSegmentName(name string) (segment, bool) {
 	seg := segment{maxTs: unknownTs, firstTs: unknownTs, sealed: true}
 	base, ok := parseName(name, logSuffix)

@@ -10,9 +10,8 @@ import (
 	"chronik/protocol/batch"
 )
 
-// loadedFiles returns the partition's layout for a reader that has view v. A
-// layout that was published is used as it is; the first reader of a
-// partition after open looks at its directory under the writer lock.
+// loadedFiles returns the partition's layout for a reader with view v. A published layout is used
+// as it is; the first reader after open loads the directory under the writer lock.
 func (l *Log) loadedFiles(v *View) (*layout, error) {
 	if v.files != nil && v.files.loaded {
 		return v.files, nil
@@ -25,23 +24,23 @@ func (l *Log) loadedFiles(v *View) (*layout, error) {
 	return l.loadLocked(false)
 }
 
-// filesAnyway is loadedFiles for those who look for damage: files that the disk does not give
-// are damaged then, and no reason to know nothing of the others.
+// filesAnyway is loadedFiles for callers that look for corruption. It marks unreadable files as
+// corrupt and still returns the others.
 func (l *Log) filesAnyway() (*layout, error) {
 	l.store.wmu.Lock()
 	defer l.store.wmu.Unlock()
 	return l.loadLocked(true)
 }
 
-// loadLocked returns the partition's layout. At its first call after open it
-// makes the directory what the checkpoint says (R10): it deletes files that
-// are unknown, wholly below the log start offset or beyond the durable end,
-// and cuts log and indexes together at the durable end, or where the spill
-// chain takes over. Nothing was written to the partition before, so doing it
-// late is as good as doing it at open, and open stays independent of the number
-// of files. The next flush makes it durable before its checkpoint: until then
-// a crash only means that it is done again. With thousands of partitions an
-// fsync for each would hold up the replay for many seconds. Writer lock held.
+// loadLocked returns the partition's layout. The first call after open reconciles the directory
+// with the checkpoint (R10). It deletes files that are unknown, wholly below the log start offset
+// or beyond the durable end, and truncates log and indexes together at the durable end or at the
+// start of the spill chain.
+//
+// Nothing is written to the partition before that, so doing it lazily is as safe as doing it in
+// Open, and Open stays independent of the number of files. The next flush makes the changes durable
+// before its checkpoint; a crash before then only repeats the work. With thousands of partitions,
+// one fsync each would delay replay by many seconds. Writer lock held.
 func (l *Log) loadLocked(anyway bool) (*layout, error) {
 	v := l.view.Load()
 	if v.dropped {
@@ -64,14 +63,14 @@ func (l *Log) loadLocked(anyway bool) (*layout, error) {
 	}
 	next.segs = segs
 	if end > target && len(next.spill) > 0 {
-		// A compacted segment is never cut. Its name tells that it has what the
-		// first extents have as well: spill files that others need keep them.
+		// A compacted segment is never truncated. Its name shows that it also covers the first
+		// extents, which survive only because other partitions need their spill files.
 		if next.spill, err = l.chainFrom(next.spill, end); err != nil {
 			return nil, err
 		}
 	}
 	target = max(target, end)
-	var at int64 // not the log start: that may be inside a batch, where no extent can be cut
+	var at int64 // not the log start, which may be inside a batch, where an extent cannot be split
 	if n := len(segs); n > 0 {
 		at = segs[n-1].end
 	}
@@ -92,8 +91,8 @@ func (l *Log) loadLocked(anyway bool) (*layout, error) {
 	return next, nil
 }
 
-// complete tells if files hold everything between the log start and the end that the
-// checkpoint names, or what appends have written since.
+// complete reports whether files cover everything from the checkpoint's log start to its end,
+// including what appends have written since.
 func (l *Log) complete(files *layout) bool {
 	at, end := l.ckptStart.Load(), l.openEnd
 	for i := range files.segs {
@@ -115,9 +114,8 @@ func (l *Log) complete(files *layout) bool {
 	return at >= end
 }
 
-// loadSegments cleans the directory and returns its segments, and where they end unless
-// they are damaged: at offset target, or behind it if a compacted one does. anyway is for
-// filesAnyway.
+// loadSegments cleans up the directory and returns its segments and the offset at which they end if
+// intact: target, or later if a compacted segment extends beyond it. See filesAnyway for anyway.
 func (l *Log) loadSegments(target int64, anyway bool) ([]segment, int64, error) {
 	s := l.store
 	dir := s.partitionDir(l.id)
@@ -138,7 +136,7 @@ func (l *Log) loadSegments(target int64, anyway bool) ([]segment, int64, error) 
 		s.syncDirs[dir] = struct{}{}
 		if err := unlessGone(s.opts.FS.Remove(filepath.Join(dir, name))); err != nil {
 			s.countRemoval(err)
-			if seg, ok := parseSegmentName(name); ok && seg.base >= end { // it would count with the next checkpoint
+			if seg, ok := parseSegmentName(name); ok && seg.base >= end { // the next checkpoint would make it valid
 				s.noteRefused(l, l.segmentKey(&seg))
 			}
 		}
@@ -148,7 +146,7 @@ func (l *Log) loadSegments(target int64, anyway bool) ([]segment, int64, error) 
 		err := l.loadSegment(seg)
 		if err != nil && anyway {
 			err = l.unlessDamaged(err)
-			seg.size, seg.sealed = max(1, seg.size), true // not empty, which would be a reason to let it go
+			seg.size, seg.sealed = max(1, seg.size), true // not empty, or it could be discarded
 		}
 		if err != nil {
 			return nil, 0, err
@@ -157,8 +155,8 @@ func (l *Log) loadSegments(target int64, anyway bool) ([]segment, int64, error) 
 	return segs, end, nil
 }
 
-// loadSegment finds out what a segment has. Of one that was compacted the name says it: a
-// file that is shorter is found damaged.
+// loadSegment determines a segment's size. For a compacted segment the name gives it, and a shorter
+// file is detected as corrupt when it is read.
 func (l *Log) loadSegment(seg *segment) error {
 	switch {
 	case seg.gaps():
@@ -176,9 +174,9 @@ func (l *Log) loadSegment(seg *segment) error {
 	return l.cutSegment(seg)
 }
 
-// loadKept takes over what the list of a kept segment says. If that is damaged, so is all of
-// the segment. It may end later than the segment: a flush that did not get to its checkpoint
-// has put the rest elsewhere, too.
+// loadKept loads the header of a kept segment. If that is corrupt, so is the whole segment. The
+// file may extend beyond the segment, if a flush did not reach its checkpoint and the rest was also
+// written elsewhere.
 func (l *Log) loadKept(seg *segment) error {
 	path := l.store.path(l.segmentKey(seg))
 	f, err := l.store.opts.FS.Open(path)
@@ -200,15 +198,15 @@ func (l *Log) loadKept(seg *segment) error {
 	}
 	if damage := isCorruption(err); damage != nil {
 		l.report(damage)
-		seg.size = 1 // not empty, which would be a reason to let it go
+		seg.size = 1 // not empty, or it could be discarded
 		return nil
 	}
 	return err
 }
 
-// sortNames splits the names in a partition's directory into its segments and
-// what must go. end is target, or where compacted segments end behind it: they have taken
-// the place of what spill files may have kept.
+// sortNames splits the names in a partition's directory into segments and files to delete. end is
+// target, or the end of compacted segments that extend beyond it; those supersede whatever spill
+// files still hold.
 func (l *Log) sortNames(names []string, target int64) (segs []segment, unknown []string, end int64) {
 	for _, name := range names {
 		if seg, ok := parseSegmentName(name); ok {
@@ -258,10 +256,9 @@ func (l *Log) sortNames(names []string, target int64) (segs []segment, unknown [
 	return segs, unknown, end
 }
 
-// withoutReplaced sorts segments and leaves out those that others took the place of. New
-// ones get their names one after the other, and old ones go after the last of them. So
-// where an old one reaches over what has taken its place, the new ones are not all there,
-// and it is them that do not count.
+// withoutReplaced sorts segments and omits those that were replaced. New segments are renamed one
+// at a time, and old ones are removed after the last rename. So if an old segment extends beyond
+// its replacements, the set of new ones is incomplete, and those are omitted instead.
 func (l *Log) withoutReplaced(segs []segment, target int64) []segment {
 	slices.SortFunc(segs, func(a, b segment) int {
 		return cmp.Or(cmp.Compare(b.compacted.generation, a.compacted.generation), cmp.Compare(a.base, b.base))
@@ -279,8 +276,7 @@ func (l *Log) withoutReplaced(segs []segment, target int64) []segment {
 	}
 }
 
-// newest splits segments, the latest first, into those that count and those in whose place
-// there is a later one.
+// newest splits segments, sorted newest first, into valid ones and those that a newer one replaces.
 func newest(segs []segment) (kept, old []segment) {
 	var gaps []segment
 	for _, seg := range segs {
@@ -297,8 +293,8 @@ func newest(segs []segment) (kept, old []segment) {
 	return kept, old
 }
 
-// reachesOver tells if an old segment has offsets that seg was to take over with others, which
-// are missing behind it.
+// reachesOver reports whether an old segment has offsets after seg whose replacement segments are
+// missing.
 func (l *Log) reachesOver(kept, old []segment, seg *segment, target int64) bool {
 	if !seg.gaps() || seg.end >= target || slices.ContainsFunc(kept, func(next segment) bool { return next.base == seg.end }) {
 		return false
@@ -308,8 +304,9 @@ func (l *Log) reachesOver(kept, old []segment, seg *segment, target int64) bool 
 	})
 }
 
-// mayEndBehind tells if a segment may have offsets from one on. Unless its name says so it is read: it
-// may as well be a leftover whose neighbours are gone, and what is missing was lost.
+// mayEndBehind reports whether a segment may have offsets at or above offset. Unless its name says
+// so, the segment is read: it could also be a leftover whose neighbors were removed, in which case
+// the missing offsets were lost.
 func (l *Log) mayEndBehind(seg *segment, offset int64) bool {
 	if seg.gaps() {
 		return seg.end > offset
@@ -322,9 +319,9 @@ func (l *Log) mayEndBehind(seg *segment, offset int64) bool {
 	return behind || err != nil
 }
 
-// cutSegment cuts a segment, log and indexes, at seg.end. If the log is damaged
-// before, it stays as it is and seg says how far it is good. The files of a kept one
-// never change: what lies behind its end is only not counted.
+// cutSegment truncates a segment's log and indexes at seg.end. If the log is corrupt before that,
+// the file is left unchanged and seg is reduced to its intact part. The files of a kept segment
+// never change; bytes after its end are ignored.
 func (l *Log) cutSegment(seg *segment) error {
 	s := l.store
 	e, err := s.opts.Files.acquire(s, l.segmentKey(seg))
@@ -360,8 +357,8 @@ func (l *Log) cutSegment(seg *segment) error {
 	return nil
 }
 
-// truncateIndexes cuts the index files to the entries that x took over. If the disk refuses,
-// the next write to them does it.
+// truncateIndexes truncates the index files to the entries in x. If that fails, the next write to
+// them does it.
 func (s *Store) truncateIndexes(e *cachedFile, x *segIndex) {
 	offsetPath, timePath := indexPaths(e.path)
 	for path, size := range map[string]int64{

@@ -16,22 +16,21 @@ type Log struct {
 	store *Store
 	view  atomic.Pointer[View]
 
-	// releaseTo is an offset below which tail entries that are in files may
-	// go. Whoever publishes next, a flush or Append, drops them.
+	// releaseTo is the offset below which tail entries that are in files may be dropped. The next
+	// publisher, a flush or Append, drops them.
 	releaseTo atomic.Int64
-	// openEnd is the durable end at open: what files hold beyond it before
-	// they are first touched is from before the crash and is cut then.
+	// openEnd is the durable end at open. Bytes beyond it predate the crash and are truncated when
+	// the partition's files are first loaded.
 	openEnd int64
 	// ckptStart and ckptEnd are the log start offset and the end in the last
 	// durable checkpoint: only what is below both may be destroyed (R10).
 	ckptStart, ckptEnd atomic.Int64
-	// captured is the end that the checkpoint of the newest flush names.
+	// captured is the end recorded by the newest flush's checkpoint.
 	captured atomic.Int64
 	damage   atomic.Pointer[CorruptionError]
-	refusals atomic.Int32 // reads that the disk refused since it was healed, see judge
+	refusals atomic.Int32 // failed reads since the last Heal, see judge
 	inRepair atomic.Bool  // one Repair at a time
-	// emptied counts how often another replica's state took the log's place. Written under
-	// the writer lock.
+	// emptied counts how often a snapshot replaced the log. Written under the writer lock.
 	emptied atomic.Uint64
 	sealed  atomic.Bool
 	recalls recalls
@@ -46,8 +45,8 @@ type Log struct {
 	// recordTimes caches cleanPass.recordTime by a segment's offsets. Guarded by the store's cleanMu.
 	recordTimes map[[2]int64]int64
 
-	// generation is that of the newest segment that the cleaner made. Written
-	// when the directory is first looked at, then used by the cleaner only.
+	// generation is that of the newest segment written by compaction. It is set when the directory
+	// is loaded and then used only by compaction.
 	generation int64
 	// chain is what is known of the spill chain's first batch. Guarded by the writer lock.
 	chain chainStart
@@ -56,7 +55,7 @@ type Log struct {
 
 	// Used by the apply goroutine only.
 	lastChunk uint64 // id of the newest filled chunk that lists this log
-	lastLent  uint64 // and of the newest one that was lent
+	lastLent  uint64 // the same for lent chunks
 	dirty     bool   // listed in store.dirty
 }
 
@@ -70,32 +69,29 @@ func (l *Log) ID() uint64 { return l.id }
 // Goroutine-safe. Keeping a view keeps its part of the tail in memory.
 func (l *Log) View() *View { return l.view.Load() }
 
-// Damage returns the first damage that was found in the partition's files, or
-// nil. Goroutine-safe.
+// Damage returns the first corruption found in the partition's files, or nil. Goroutine-safe.
 func (l *Log) Damage() *CorruptionError { return l.damage.Load() }
 
-// CheckpointEnd returns the end in the last checkpoint: what a crash leaves at
-// least. Goroutine-safe.
+// CheckpointEnd returns the end in the last checkpoint. Everything below it survives a crash.
+// Goroutine-safe.
 func (l *Log) CheckpointEnd() int64 { return l.ckptEnd.Load() }
 
-// SetSealed notes if the partition is about to move to another shard (R17), and
-// Sealed tells it. The log keeps it for those who serve readers: it changes
-// nothing about the log and is not durable. Goroutine-safe.
+// SetSealed records whether the partition is about to move to another shard (R17). The flag exists
+// for the code that serves readers; it does not affect the log and is not durable. Goroutine-safe.
 func (l *Log) SetSealed(sealed bool) { l.sealed.Store(sealed) }
 
-// Sealed returns what SetSealed was told last.
+// Sealed returns the value last passed to SetSealed.
 func (l *Log) Sealed() bool { return l.sealed.Load() }
 
-// Append adds b, which must be exactly one record batch, to the tail with its
-// base offset and leader epoch, and publishes the view that holds it. b is never
-// changed: the tail gets a copy, unless b was lent as it has to be (see
-// [Store.Lend]). The last stable offset stays. Over budget it first writes the
-// oldest dirty bytes of the store to files (R14); if the disk refuses them, they
-// stay in memory and the next flush reports the error, because an applied batch
-// must not fail. Apply goroutine only.
+// Append adds b, which must be exactly one record batch, to the tail with the given base offset and
+// leader epoch, and publishes a view that contains it. b is never modified: the tail gets a copy,
+// unless b was lent and already has those values (see [Store.Lend]). The last stable offset does
+// not change. If the budget is exceeded, Append first writes the store's oldest dirty bytes to
+// files (R14). If that fails, they stay in memory and the next flush reports the error, because
+// appending an applied batch must not fail. Apply goroutine only.
 //
-// The errors are [ErrMalformed], [ErrNotContiguous], [ErrEpochOrder],
-// [ErrDropped] and [ErrClosed]; nothing was appended then.
+// The errors are [ErrMalformed], [ErrNotContiguous], [ErrEpochOrder], [ErrDropped] and [ErrClosed];
+// on error nothing is appended.
 func (l *Log) Append(b []byte, base int64, epoch int32) error {
 	return l.AppendStable(b, base, epoch, keepStable)
 }
@@ -103,15 +99,15 @@ func (l *Log) Append(b []byte, base int64, epoch int32) error {
 // keepStable stands for "the last stable offset does not change".
 const keepStable = -1
 
-// AppendStable is Append and SetStable in one publication, so that readers
-// never see a high watermark without its last stable offset and the second
-// view is saved. lastStable may be the end of b. Apply goroutine only.
+// AppendStable combines Append and SetStable in one view, so that readers never see a high
+// watermark without its last stable offset and only one view is allocated. lastStable may be the
+// end of b. Apply goroutine only.
 func (l *Log) AppendStable(b []byte, base int64, epoch int32, lastStable int64) error {
 	return l.append(b, base, epoch, lastStable, nil)
 }
 
-// AppendAbort is AppendStable for the marker that aborts a transaction. Readers who see the
-// records below it see that they do not count. Apply goroutine only.
+// AppendAbort is AppendStable for an abort marker. It publishes the aborted transaction in the same
+// view, so readers that see its records also see that they are aborted. Apply goroutine only.
 func (l *Log) AppendAbort(b []byte, base int64, epoch int32, lastStable int64, aborted batch.AbortedTxn) error {
 	return l.append(b, base, epoch, lastStable, &aborted)
 }
@@ -134,7 +130,7 @@ func (l *Log) append(b []byte, base int64, epoch int32, lastStable int64, aborte
 	return nil
 }
 
-// hold gives b its place in tail memory.
+// hold stores b in tail memory.
 func (l *Log) hold(b batch.Batch, base int64, epoch int32) tailEntry {
 	s := l.store
 	e := tailEntry{base: base, maxTs: b.MaxTimestamp(), len: uint32(len(b))}
@@ -181,9 +177,9 @@ func (l *Log) checkAppend(v *View, b []byte, base int64, epoch int32) error {
 	return nil
 }
 
-// publishAppend publishes a view with e at its end. Entries are added in
-// place behind the length that published views show; only the apply goroutine
-// does that, so a lost race with a flush costs nothing but another try.
+// publishAppend publishes a view that ends with e. Entries are appended in place, beyond the length
+// that published views expose. Only the apply goroutine does that, so losing a race with a flush
+// costs only a retry.
 func (l *Log) publishAppend(e tailEntry, end int64, epoch int32, lastStable int64, aborted *batch.AbortedTxn) {
 	next := new(View)
 	for {
@@ -227,9 +223,9 @@ func (l *Log) SetStable(lastStable int64) {
 	})
 }
 
-// AdvanceStart publishes a higher log start offset, at most the high
-// watermark; a lower one does nothing. Files that lie below go after the next
-// durable checkpoint (R10). Apply goroutine only.
+// AdvanceStart publishes a higher log start offset, capped at the high watermark; a lower one has
+// no effect. Files below it are removed after the next durable checkpoint (R10). Apply goroutine
+// only.
 func (l *Log) AdvanceStart(offset int64) {
 	changed := l.update(func(v *View) bool {
 		offset := min(offset, v.end)
@@ -306,8 +302,8 @@ func (l *Log) release(to int64) {
 	}
 }
 
-// drop publishes a view without anything and returns the files of the last
-// one before. Apply goroutine only.
+// drop publishes an empty, dropped view and returns the previous view's files. Apply goroutine
+// only.
 func (l *Log) drop() *layout {
 	for {
 		v := l.view.Load()

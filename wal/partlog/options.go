@@ -25,23 +25,19 @@ const (
 type Options struct {
 	// FS is the file system. Required.
 	FS vfs.FS
-	// Dir is the directory of the shard replica, .../s<shard>/r<replica>. The
-	// store owns the names p<number> and spill in it and leaves others alone.
-	// Required.
+	// Dir is the directory of the shard replica, .../s<shard>/r<replica>. The store owns the
+	// entries p<number> and spill in it and ignores the others. Required.
 	Dir string
-	// SegmentBytes is the size at which a segment is sealed and a new one
-	// begins, unless Rolling says less. At most 2^31-1; 0 means
-	// DefaultSegmentBytes. A single larger batch gets a segment of its own.
+	// SegmentBytes is the size at which a segment is rolled, unless Rolling returns less. At most
+	// 2^31-1; 0 means DefaultSegmentBytes. A single larger batch gets its own segment.
 	SegmentBytes int64
-	// Rolling returns when segments of a partition end. It is called under the
-	// writer lock and must neither block nor call the store. nil: SegmentBytes
-	// holds for all.
+	// Rolling returns a partition's segment limits. It is called under the writer lock and must
+	// neither block nor call the store. If nil, SegmentBytes applies to all partitions.
 	Rolling func(partition uint64) Rolling
-	// IndexIntervalBytes is how many bytes of batches lie between two entries
-	// of the offset index (Kafka's index.interval.bytes). 0 means
-	// DefaultIndexIntervalBytes, sixteen times Kafka's: a read looks at more bytes
-	// than lie between two entries anyway, and the indexes of segments that are
-	// written stay in memory.
+	// IndexIntervalBytes is the number of bytes between two entries of the offset index (Kafka's
+	// index.interval.bytes). 0 means DefaultIndexIntervalBytes, which is sixteen times Kafka's
+	// default: a read covers more than one interval anyway, and the indexes of active segments stay
+	// in memory.
 	IndexIntervalBytes int
 	// SpillBytes is the size below which a remainder goes to the spill file
 	// instead of the partition's segment. 0 means DefaultSpillBytes.
@@ -49,13 +45,14 @@ type Options struct {
 	// MaxSpillFiles bounds the number of spill files between flushes. 0 means
 	// DefaultMaxSpillFiles.
 	MaxSpillFiles int
-	// Log is the write-ahead log whose entries are lent. A flush has long runs of batches
-	// stay there. nil: it writes all to files of its own.
+	// Log is the write-ahead log whose entries are lent to the store. A flush leaves long runs of
+	// batches in its files. If nil, the store copies everything to its own files.
 	Log EntryLog
-	// KeepBytes is how much a flush must have for that. 0 means DefaultKeepBytes.
+	// KeepBytes is the amount of data in long runs that a flush needs to do so. 0 means
+	// DefaultKeepBytes.
 	KeepBytes int64
-	// KeepRunBytes is how long runs must be in the mean. Each is a read of its own later.
-	// 0 means DefaultKeepRunBytes.
+	// KeepRunBytes is the minimum average length of those runs; each later costs a separate read. 0
+	// means DefaultKeepRunBytes.
 	KeepRunBytes int
 	// SyncBytes is how many bytes a flush writes before it syncs what it wrote
 	// so far, so that no fsync is long (R15). 0 means DefaultSyncBytes.
@@ -65,36 +62,35 @@ type Options struct {
 	// Files is the node-wide cache of open files. nil gives the store its own
 	// of DefaultMaxFiles.
 	Files *FileCache
-	// Pace is called by a flush between its writes, without any lock, with the
-	// bytes just written. It waits as long as the disk should rest (R15). An
-	// error ends the flush. nil means no pause.
+	// Pace is called by a flush between writes, with no lock held, with the number of bytes just
+	// written. It blocks to throttle the flush (R15). An error aborts the flush. nil means no
+	// throttling.
 	Pace func(ctx context.Context, bytes int) error
-	// OnDamage is called when a partition is found damaged, by a read or while
-	// its files are opened, merged or compacted, once until the next open. It
-	// must neither block nor call the store. May be nil: reads report the
-	// damage as well.
+	// OnDamage is called when a read, or the loading, merging or compaction of files, finds a
+	// partition corrupt. It is called once, until the partition is healed, replaced or reopened. It
+	// must neither block nor call the store. It may be nil: reads report the corruption as well.
 	OnDamage func(partition uint64, damage *CorruptionError)
 	// SkipReadCRC turns off the CRC check of batches read from files.
 	SkipReadCRC bool
 	// Metrics counts what the stores of a node do. nil counts nothing.
 	Metrics *Metrics
 
-	// ChunkBytes is the size of a chunk of tail memory. 0 means 1 MiB; a
-	// simulation, whose stores are many and small, takes less.
+	// ChunkBytes is the size of a chunk of tail memory. 0 means 1 MiB. Simulations, which have many
+	// small stores, use less.
 	ChunkBytes int
 }
 
-// Rolling says when a segment of a partition ends and the next one begins.
-// Segments are files of one replica: replicas need not agree on them.
+// Rolling holds the limits at which a partition's segment is rolled. Segments are local files:
+// replicas need not agree on them.
 type Rolling struct {
-	Bytes int64 // segment.bytes; 0, or more than Options.SegmentBytes: that
-	// Millis is how much later than the segment's first batch a batch may be,
-	// by their timestamps in ms, to be written to the same segment
-	// (segment.ms). Without timestamps the time of writing counts. 0 sets no limit.
+	Bytes int64 // segment.bytes; 0 or more than Options.SegmentBytes means that limit
+	// Millis is the largest difference in timestamp, in ms, between a segment's first batch and a
+	// later one (segment.ms). For batches without timestamps the time of writing is used. 0 means
+	// no limit.
 	Millis int64
 }
 
-// rolling returns when segments of a partition end, without zero values.
+// rolling returns a partition's segment limits with defaults applied.
 func (o *Options) rolling(partition uint64) Rolling {
 	var r Rolling
 	if o.Rolling != nil {
@@ -130,7 +126,7 @@ func (o *Options) EnsureDefaults() {
 	}
 }
 
-// Validate refuses what the store cannot work with.
+// Validate rejects invalid options.
 func (o *Options) Validate() error {
 	switch {
 	case o.FS == nil:

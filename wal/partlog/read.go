@@ -7,11 +7,10 @@ import (
 	"chronik/protocol/batch"
 )
 
-// windowBytes is the most that is read from a file at once, apart from a
-// single batch that is larger.
+// windowBytes is the largest single read from a file, except for a larger batch.
 const windowBytes = 1 << 20
 
-// usualBatchBytes is the batch size of Kafka's producer unless it is told otherwise.
+// usualBatchBytes is the default batch size of Kafka's producer.
 const usualBatchBytes = 16 << 10
 
 // Read is the result of [View.Read]. The zero value is ready for use; reusing
@@ -22,16 +21,16 @@ type Read struct {
 	Bufs [][]byte
 	// Bytes is the sum of their lengths.
 	Bytes int
-	// Next is the offset behind them, that of the read if there are none.
+	// Next is the offset after the batches, or the requested offset if there are none.
 	Next int64
-	// Cut tells that the batch after them did not fit.
+	// Cut is set if the next batch did not fit.
 	Cut bool
 
 	held []*readBuffer
 	pool *bufferPool
 }
 
-// Release gives the buffers back. The bytes in Bufs must not be used after.
+// Release returns the buffers to their pool. The bytes in Bufs must not be used afterwards.
 func (r *Read) Release() {
 	for i, buf := range r.held {
 		r.pool.put(buf)
@@ -54,23 +53,23 @@ func (r *Read) batches(yield func(batch.Batch) bool) {
 	}
 }
 
-// readRange says what one read may return.
+// readRange holds the limits of one read.
 type readRange struct {
 	offset    int64 // the first batch returned holds it
 	maxOffset int64 // only batches wholly below it are returned
 	maxBytes  int   // in total
 	minOne    bool  // the first batch may be larger than maxBytes
-	refused   bool  // a batch was not wanted: none behind it is either
+	refused   bool  // a batch was excluded, so all later ones are too
 }
 
-// wants tells if a batch may be added to dst.
+// wants reports whether a batch may be added to dst.
 func (r *readRange) wants(dst *Read, size int, lastOffset int64) bool {
 	dst.Cut = lastOffset < r.maxOffset && size > r.maxBytes-dst.Bytes && (!r.minOne || dst.Bytes > 0)
 	r.refused = dst.Cut || lastOffset >= r.maxOffset
 	return !r.refused
 }
 
-// full tells if no further batch can be added.
+// full reports whether no further batch can be added.
 func (r *readRange) full(dst *Read) bool {
 	return r.refused || r.offset >= r.maxOffset || (dst.Bytes >= r.maxBytes && (!r.minOne || dst.Bytes > 0))
 }
@@ -138,11 +137,11 @@ func (v *View) readSome(dst *Read, r *readRange) (int64, error) {
 	return next, err
 }
 
-// refusalsOfDamage is how often the disk may refuse to read a partition before that counts as
-// damage. It may do so once and never again, and then nobody has to be told.
+// refusalsOfDamage is the number of failed reads after which a partition counts as corrupt. A
+// transient I/O error does not need to be reported.
 const refusalsOfDamage = 8
 
-// judge reports damage that a read has met.
+// judge reports corruption that a read has found.
 func (l *Log) judge(err error) {
 	damage := damageOf(err, l.store.partitionDir(l.id))
 	if damage == nil || errors.Is(damage, errUnreadable) && l.refusals.Add(1) < refusalsOfDamage {
@@ -151,11 +150,10 @@ func (l *Log) judge(err error) {
 	l.report(damage)
 }
 
-// successor returns the view with which to go on after a file of v was not
-// there: a checkpoint or the cleaner may have taken it while v was in use. Both
-// publish another layout before they remove a file, so one that the present
-// layout names and that is missing is damage. How often a read may follow has no
-// bound: every time means that a writer has got on.
+// successor returns the view to continue with after one of v's files was not found. A checkpoint or
+// compaction may have removed it while v was in use. Both publish a new layout before removing a
+// file, so a missing file in the current layout is corruption. Retries are unbounded, because each
+// one means that a writer has made progress.
 func (v *View) successor() (*View, error) {
 	now := v.log.view.Load()
 	switch {
@@ -201,7 +199,7 @@ func (v *View) readTail(dst *Read, r *readRange) int64 {
 // readFiles adds batches from the segment or spill extent that holds
 // r.offset.
 func (v *View) readFiles(dst *Read, r *readRange) (int64, error) {
-	// Only the directory tells if segments have taken the place of a spill chain that was found at open.
+	// Only the directory shows whether segments have replaced a spill chain found at open.
 	f, err := v.log.loadedFiles(v)
 	if err != nil {
 		return 0, err
@@ -219,8 +217,8 @@ func (v *View) readFiles(dst *Read, r *readRange) (int64, error) {
 	return v.readSegment(dst, r, f.segs[i])
 }
 
-// hole reports that no file holds an offset. That is no damage if the view is
-// older than the log start: the layout may be one that was made after it.
+// hole returns the error for an offset that no file holds. That is not corruption if the log start
+// has passed the offset: the layout may be newer than the view.
 func (v *View) hole(f *layout, i int, offset int64) error {
 	s := v.log.store
 	switch now := v.log.view.Load(); {
@@ -281,15 +279,14 @@ func (v *View) readSegment(dst *Read, r *readRange, seg segment) (int64, error) 
 	}
 }
 
-// errIndexMismatch tells that an index entry does not fit the log.
+// errIndexMismatch reports an index entry that does not match the log.
 var errIndexMismatch = errors.New("partlog: index does not match the log")
 
-// readRun locates r.offset from w on and adds the batches from there. last is
-// the last offset of the first batch as the index has it, or -1.
+// readRun locates r.offset, starting at w, and adds the batches from there. last is the last offset
+// of the first batch according to the index, or -1.
 //
-// A first batch that reaches over maxOffset is not added, but checked: limits
-// are batch boundaries, so it may be damage that makes it look like this, and
-// damage must not pass for the end of the log.
+// A first batch that straddles maxOffset is verified but not added. Limits are batch boundaries, so
+// such a batch may be corrupt, and corruption must not be mistaken for the end of the log.
 func (v *View) readRun(dst *Read, r *readRange, w walker, last int64) (int64, error) {
 	s := v.log.store
 	room := max(min(r.maxBytes-dst.Bytes, windowBytes), 4096)
@@ -358,9 +355,8 @@ func (v *View) readRun(dst *Read, r *readRange, w walker, last int64) (int64, er
 	return next, nil
 }
 
-// locate moves to the batch that holds offset and returns its header. Where
-// offsets may be missing that is the first one that does not end below; nil if
-// there is none.
+// locate moves to the batch that contains offset and returns its header. In a segment with gaps,
+// that is the first batch that ends at or after offset, or nil if there is none.
 func (w *walker) locate(offset, last int64) (batch.Batch, error) {
 	if w.gaps && w.done() {
 		return nil, nil

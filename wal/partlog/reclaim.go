@@ -2,11 +2,11 @@ package partlog
 
 import "context"
 
-// Reclaim copies kept segments to files of their own whose log files are held by little
-// more than them: a partition with long retention would else keep what its neighbours
-// have long given up. It looks at one log file of each segment. It blocks on the disk
-// and pauses as pace says, nil for Options.Pace. Errors are those of [Log.Clean].
-// Any goroutine; it waits for a cleaning of the store.
+// Reclaim copies kept segments to ordinary segment files if little of their log files is still in
+// use. Otherwise a partition with long retention would retain data that other partitions deleted
+// long ago. It samples one log file per segment. It blocks on the disk and is throttled by pace, or
+// by Options.Pace if that is nil. Errors are those of [Log.Clean]. It may be called from any
+// goroutine and waits for a compaction in progress.
 func (l *Log) Reclaim(ctx context.Context, pace func(ctx context.Context, bytes int) error) (Cleaned, error) {
 	s := l.store
 	s.cleanMu.Lock()
@@ -22,7 +22,7 @@ func (l *Log) Reclaim(ctx context.Context, pace func(ctx context.Context, bytes 
 func (p *cleanPass) reclaim() error {
 	files := p.v.files
 	if files == nil || !files.loaded || p.v.dropped {
-		return nil // nobody has looked at it since the start
+		return nil // not loaded since the store was opened
 	}
 	for i := range files.segs {
 		seg := &files.segs[i]
@@ -36,7 +36,7 @@ func (p *cleanPass) reclaim() error {
 		if !wasteful {
 			continue
 		}
-		p.end = seg.base // nothing is clean by that
+		p.end = seg.base // copying compacts nothing
 		if err := p.clean(files.segs[i : i+1]); err != nil {
 			return err
 		}
@@ -44,10 +44,10 @@ func (p *cleanPass) reclaim() error {
 	return p.ctx.Err()
 }
 
-// wasteful tells if the partitions that keep a segment's log files need less than
-// 1/keepShare of them, if all of them need as much as this one.
+// wasteful reports whether less than 1/keepShare of a segment's log files is in use, assuming that
+// every partition that links them uses as much as this one.
 func (s *Store) wasteful(l *Log, seg *segment) (bool, error) {
-	info, err := s.opts.FS.Stat(keptLogPath(s.path(l.segmentKey(seg)), int((seg.logs-1)/2))) // the last one may not be the log's
+	info, err := s.opts.FS.Stat(keptLogPath(s.path(l.segmentKey(seg)), int((seg.logs-1)/2))) // the last file may not be a log file
 	if err != nil {
 		return false, err
 	}

@@ -34,7 +34,7 @@ func (s *Store) removeNow(doomed []fileKey) {
 		}
 	}
 	s.countRemoval(s.giveUp(logs))
-	for _, key := range doomed { // readers with older views open the file as long as it has its name
+	for _, key := range doomed { // last: readers with older views can reopen the file while it exists
 		s.opts.Files.removeKey(key)
 	}
 }
@@ -52,8 +52,8 @@ func (s *Store) countRemoval(err error) {
 	}
 }
 
-// removeFile deletes a segment with its indexes, or a spill file. It returns the log files
-// of a kept segment, which the caller has to give up.
+// removeFile deletes a segment with its indexes, or a spill file. It returns the log files of a
+// kept segment, which the caller must pass to giveUp.
 func (s *Store) removeFile(key fileKey) (logs []string, err error) {
 	path := s.path(key)
 	err = unlessGone(s.opts.FS.Remove(path))
@@ -72,14 +72,13 @@ func (s *Store) removeFile(key fileKey) (logs []string, err error) {
 	return nil, err
 }
 
-// goneSuffix marks a log file that a kept segment had. Open deletes it, as every name that it
-// does not know.
+// goneSuffix marks a log file of a removed kept segment. Open deletes it, like any unknown file.
 const goneSuffix = ".gone"
 
-// giveUp takes the names of kept log files away, or gives a file back to the log if that is
-// its only one. Without the name the log may write to the file again, at once or when the
-// other names are gone, too: so no reader may have it open by then. Readers that come later
-// do not find it under its new name, and those that have it open are waited for once.
+// giveUp unlinks kept log files, or returns a file to the write-ahead log if this is its only link.
+// Without this link the log may overwrite the file, immediately or once the other links are gone,
+// so no reader may have it open by then. The files are renamed first, so that new readers cannot
+// find them, and giveUp then waits once for current readers.
 func (s *Store) giveUp(logs []string) error {
 	if len(logs) == 0 {
 		return nil
@@ -104,7 +103,7 @@ func (s *Store) giveUp(logs []string) error {
 	return errors.Join(errs...)
 }
 
-// awaitReaders returns when nobody has a kept log file open that was opened before.
+// awaitReaders waits until all kept log files opened before the call are closed.
 func (s *Store) awaitReaders() {
 	s.reading.Lock()
 	defer s.reading.Unlock()
@@ -136,7 +135,7 @@ func (s *Store) removeDropped(drops []drop) {
 	s.mu.Unlock()
 }
 
-// removeDirs removes the directories of partitions, and gives up the log files in them.
+// removeDirs removes the directories of partitions, and releases the kept log files in them.
 func (s *Store) removeDirs(ids []uint64) error {
 	var logs []string
 	var errs []error

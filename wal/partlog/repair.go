@@ -10,43 +10,41 @@ import (
 	"chronik/protocol/batch"
 )
 
-// repairSuffix marks a file that Repair has not finished. Open deletes it, as
-// every name that it does not know.
+// repairSuffix marks a file that Repair has not finished. Open deletes it, like any unknown file.
 const repairSuffix = ".mending"
 
 // Errors of [Log.Repair].
 var (
-	// ErrNotCheckpointed is returned for offsets at or above the end in the last
-	// checkpoint: an open would cut them. So it is for those below a log start that no
-	// checkpoint has, which an open would look for. It passes with the next checkpoint.
+	// ErrNotCheckpointed is returned for offsets at or above the end in the last checkpoint, which
+	// Open would truncate, and for offsets below a log start that is not checkpointed yet, which
+	// Open would expect. Retry after the next checkpoint.
 	ErrNotCheckpointed = errors.New("partlog: offsets are not checkpointed yet")
-	// ErrChanged is returned if the partition's files changed meanwhile: verify
-	// and mend again.
+	// ErrChanged is returned if the partition's files changed meanwhile: verify and repair again.
 	ErrChanged = errors.New("partlog: partition files changed during the operation")
-	// ErrUnfit is returned for batches from the outside that are damaged, or do
-	// not belong where they should go.
+	// ErrUnfit is returned for received batches that are corrupt or outside the requested offsets.
 	ErrUnfit = errors.New("partlog: received batches are invalid or out of place")
 )
 
-// Source returns a chunk of the partition from another replica: whole batches in order, from the
-// one that holds from on, none that reaches to.
+// Source returns a chunk of the partition from another replica: whole batches in order, starting
+// with the one that contains from and all below to.
 type Source func(ctx context.Context, from, to int64) (Chunk, error)
 
-// Repair replaces what [Log.Verify] found bad with batches from another replica, and keeps the rest
-// of the log. Each batch is checked like one that is read. New segments are durable before they
-// get their names, and the names say what they replace: a crash leaves the old ones or the new
-// ones. It pauses after writing as pace says. It returns the bytes written. The partition stays
-// damaged until [Log.Heal].
+// Repair replaces the ranges that [Log.Verify] found bad with batches from another replica, and
+// keeps the rest of the log. Each batch is checked as on a read. New segments are durable before
+// they get their names, which encode what they replace, so a crash leaves either the old or the new
+// ones. Writes are throttled by pace. Repair returns the bytes written. The partition stays marked
+// as corrupt until [Log.Heal].
 //
-// It returns [ErrCompacted] if the replacement or the log behind it lacks records; the log then
-// needs [Log.Rebuild]. The other errors are those above, [ErrDropped], [ErrClosed], those of source
-// and of the file system. Any goroutine; of two concurrent calls one gets ErrChanged.
+// It returns [ErrCompacted] if the replacement or the log after it lacks records; the log then
+// needs [Log.Rebuild]. The other errors are those above, [ErrDropped], [ErrClosed], and those of
+// source and the file system. It may be called from any goroutine; of two concurrent calls, one
+// gets ErrChanged.
 func (l *Log) Repair(ctx context.Context, bad []Range, source Source, pace func(ctx context.Context, bytes int) error) (int64, error) {
 	return l.repair(ctx, source, pace, func(r *repairing) error {
 		if l.rebuilding.Load() {
 			return ErrCompacted
 		}
-		for _, part := range slices.Backward(bad) { // the log behind each part must be readable
+		for _, part := range slices.Backward(bad) { // the log after each part must be readable
 			r.splice = Continuation()
 			if err := r.replace(part); err != nil {
 				return err
@@ -97,8 +95,8 @@ func (r *repairing) replace(part Range) error {
 	return nil
 }
 
-// Heal declares the partition sound: [Log.Verify] has found nothing. damage is
-// what was known before; if that is not all by now, nothing happens.
+// Heal clears the partition's corruption after [Log.Verify] has found nothing. damage is the
+// corruption known before Verify; if it has changed since, it is not cleared.
 func (l *Log) Heal(damage *CorruptionError) bool {
 	l.refusals.Store(0)
 	return l.damage.CompareAndSwap(damage, nil)
@@ -111,7 +109,7 @@ type rangeRepair struct {
 	limit int64 // bytes of a segment
 	was   []segment
 	ends  []int64        // of the segments and extents that a rebuild replaces one after the other
-	done  []*cleanWriter // whole, but not installed yet
+	done  []*cleanWriter // complete, but not installed yet
 	w     *cleanWriter
 }
 
@@ -131,7 +129,7 @@ func (m *rangeRepair) run() error {
 	return err
 }
 
-// checkRest verifies that the local log behind the replaced offsets may follow another replica's
+// checkRest verifies that the local log after the replaced offsets may follow another replica's
 // data (R24).
 func (m *rangeRepair) checkRest() error {
 	rest := m.pass.l.Freeze()
@@ -146,8 +144,7 @@ func (m *rangeRepair) checkRest() error {
 	return ErrCompacted
 }
 
-// freeze notes the segments that are replaced and has the last one not appended
-// to any more.
+// freeze records the segments to be replaced and seals the last one.
 func (m *rangeRepair) freeze() error {
 	s, l := m.pass.s, m.pass.l
 	s.wmu.Lock()
@@ -177,7 +174,7 @@ func (m *rangeRepair) freeze() error {
 	return nil
 }
 
-// fill writes what the source has of the run.
+// fill writes the source's batches for the range.
 func (m *rangeRepair) fill() error {
 	if err := m.begin(m.r.From); err != nil {
 		return err
@@ -198,7 +195,8 @@ func (m *rangeRepair) fill() error {
 				return fmt.Errorf("%w: %w", ErrUnfit, err)
 			}
 			if low == m.r.From && low <= m.pass.v.logStart && b.BaseOffset() < low && low <= b.LastOffset() && b.NumRecords() > 0 {
-				// The file is gone that told where its first batch begins, and the log starts in the middle of that.
+				// The log starts in the middle of this batch, and the file that recorded the
+				// batch's start is missing.
 				low = b.BaseOffset()
 				if err := errors.Join(m.w.remove(), m.begin(low)); err != nil {
 					return err
@@ -233,9 +231,8 @@ func (m *rangeRepair) admit(from, low int64, c Chunk) error {
 	return nil
 }
 
-// add writes a batch that must not begin below low. One without records that
-// reaches out of the run stands for offsets that compaction has emptied: they
-// may as well be missing.
+// add writes a batch, which must not start below low. An empty batch that extends outside the range
+// only stands for compacted offsets, and is skipped.
 func (m *rangeRepair) add(b batch.Batch, low int64) error {
 	if (b.BaseOffset() < low || b.LastOffset() >= m.r.To) && b.NumRecords() == 0 {
 		return nil
@@ -296,7 +293,7 @@ func (m *rangeRepair) end(offset int64) {
 	m.done, m.w = append(m.done, m.w), nil
 }
 
-// install puts the segments that are done into the place of what begins in their offsets.
+// install installs the finished segments in place of those that start in their offset range.
 func (m *rangeRepair) install() error {
 	s, l := m.pass.s, m.pass.l
 	s.cleanMu.Lock()
@@ -332,9 +329,9 @@ func (m *rangeRepair) install() error {
 	return nil
 }
 
-// insert returns a layout with new segments in the place of the old ones, which
-// must be among was, and of the front of the spill chain that begin in their
-// offsets. It returns false if something else is there.
+// insert returns a layout in which new segments replace the old segments and leading spill extents
+// that start in their offset range. It returns false if an old segment is not in m.was, or if a
+// segment or extent crosses the range's bounds.
 func (m *rangeRepair) insert(v *View, by []segment) (next *layout, doomed []segment, ok bool) {
 	l, base, end := m.pass.l, by[0].base, by[len(by)-1].end
 	if v.files == nil || !v.files.loaded || end > v.fileEnd {

@@ -1,18 +1,15 @@
 package partlog
 
-// RetentionStart returns the log start offset that retention allows at time
-// nowMs: segments whose largest timestamp is older than retentionMs go
-// (retention.ms), and then the oldest ones without which at least
-// retentionBytes remain (retention.bytes). A negative limit is no limit. Only
-// whole segments go, from the oldest on; the run in spill files counts as
-// one. Nothing goes that is not below both the last checkpoint and the last
-// stable offset (R10), and a segment that cannot be read now ends the run. One
-// without timestamps is as old as its file, as in Kafka. The result is at least
-// the log start offset.
+// RetentionStart returns the log start offset that retention allows at time nowMs. Segments whose
+// largest timestamp is older than retentionMs expire (retention.ms), as do the oldest segments
+// without which at least retentionBytes remain (retention.bytes). A negative limit means no limit.
+// Only whole segments expire, oldest first; the spill chain counts as one. Only data below both the
+// last checkpoint and the last stable offset can expire (R10), and an unreadable segment stops the
+// scan. A segment without timestamps is as old as its file, as in Kafka. The result is at least the
+// current log start offset.
 //
-// The caller is the leader, which proposes the result (R5). It reads at most
-// the index of the segment at which it stops and of those that go.
-// Goroutine-safe.
+// The leader calls it and proposes the result (R5). It reads at most the indexes of the expired
+// segments and of the one at which it stops. Goroutine-safe.
 func (v *View) RetentionStart(nowMs, retentionMs, retentionBytes int64) int64 {
 	if v.dropped || (retentionMs < 0 && retentionBytes < 0) {
 		return v.logStart
@@ -71,9 +68,8 @@ func (v *View) expired(files *layout, x run, before int64) bool {
 	return hasTime(ts) && ts < before
 }
 
-// segmentMaxTs returns the largest timestamp in a segment, or unknownTs. That
-// of the oldest segment is remembered: it is what each round of retention
-// asks for.
+// segmentMaxTs returns the largest timestamp in a segment, or unknownTs. The value for the oldest
+// segment is cached, because every retention round needs it.
 func (v *View) segmentMaxTs(files *layout, i int) int64 {
 	seg := files.segs[i]
 	if seg.maxTs != unknownTs {

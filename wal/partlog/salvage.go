@@ -11,12 +11,12 @@ import (
 	"chronik/wal/vfs"
 )
 
-// errUnreadable marks damage that is no wrong byte: the disk does not give the bytes, now or
-// ever.
+// errUnreadable marks corruption that is an I/O error, temporary or permanent, rather than invalid
+// bytes.
 var errUnreadable = errors.New("cannot be read")
 
-// damageOf returns what an error of reading a partition's files says about them: damage, or
-// nil if it is none, or one of this process or this moment.
+// damageOf classifies an error from reading a partition's files. It returns the corruption, or nil
+// if there is no error or it is caused by the process's state or a transient condition.
 func damageOf(err error, path string) *CorruptionError {
 	if err == nil {
 		return nil
@@ -38,8 +38,8 @@ func damageOf(err error, path string) *CorruptionError {
 	return &CorruptionError{Path: path, Err: fmt.Errorf("%w: %w", errUnreadable, err)}
 }
 
-// salvage moves the sound batches of an extent, whose bytes are b, to the front of b and
-// returns their length.
+// salvage moves the intact batches of an extent, whose bytes are b, to the front of b and returns
+// their length.
 func (v *View) salvage(x *spillExtent, b []byte) int {
 	next, kept := x.base, 0
 	for at := 0; at < len(b); {
@@ -55,8 +55,8 @@ func (v *View) salvage(x *spillExtent, b []byte) int {
 	return kept
 }
 
-// soundBatch returns the length of the batch at the front of b if it is sound and has offsets
-// in [from, to), else 0.
+// soundBatch returns the length of the batch at the front of b if it is intact and its offsets are
+// in [from, to), or else 0.
 func (v *View) soundBatch(b []byte, from, to int64) int {
 	n := plausible(b, from, to)
 	if n == 0 {
@@ -69,8 +69,8 @@ func (v *View) soundBatch(b []byte, from, to int64) int {
 	return n
 }
 
-// plausible returns the length of the batch at the front of b as its header says, 0 if that
-// cannot be.
+// plausible returns the length of the batch at the front of b according to its header, or 0 if the
+// header is invalid.
 func plausible(b []byte, from, to int64) int {
 	if len(b) < batch.HeaderSize {
 		return 0
@@ -82,9 +82,9 @@ func plausible(b []byte, from, to int64) int {
 	return 0
 }
 
-// resume returns where the batch begins that follows a damaged one at at. If its header is
-// damaged, too, only what leads to the very end counts: a record may hold anything, batches
-// as well.
+// resume returns the position of the batch after the corrupt one at at. If the corrupt batch's
+// header is invalid too, it accepts only a position from which intact batches lead exactly to the
+// end: a record may contain anything, including batches.
 func (v *View) resume(b []byte, at int, from, to int64) int {
 	if n := plausible(b[at:], from, to); n > 0 {
 		next := batch.Batch(b[at:]).NextOffset()

@@ -10,8 +10,8 @@ import (
 // walkBytes is the window for walks over headers.
 const walkBytes = 64 << 10
 
-// indexOf returns the index of a segment that covers it to seg.end, loading it if
-// needed. With needTimes its times are right as well.
+// indexOf returns an index that covers a segment up to seg.end, loading it if needed. With
+// needTimes, its timestamps are valid too.
 func (s *Store) indexOf(e *cachedFile, seg segment, needTimes bool) (*segIndex, error) {
 	if x := e.index.Load(); x.serves(seg, needTimes) {
 		return x, nil
@@ -24,16 +24,15 @@ func (s *Store) indexOf(e *cachedFile, seg segment, needTimes bool) (*segIndex, 
 	return s.loadIndex(e, seg, needTimes, true)
 }
 
-// serves tells if x is good for a reader of seg. A damaged index is: it ends
-// where the damage begins and loading it again would not change that.
+// serves reports whether x is usable by a reader of seg. The index of a corrupt segment is usable:
+// it ends where the corruption starts, and reloading would not change that.
 func (x *segIndex) serves(seg segment, needTimes bool) bool {
 	return x != nil && (x.end >= seg.end || x.damage != nil) && (x.timesKnown || !needTimes)
 }
 
-// rebuildIndex replaces an index that did not fit the log by one made from
-// the log alone. It walks the whole segment, which happens only after damage
-// and once: an index made this way does not differ from the log again, unless
-// the log itself changes under us.
+// rebuildIndex replaces an index that does not match the log with one built from the log alone.
+// That scans the whole segment, but happens only after corruption and only once: a rebuilt index
+// matches the log unless the log itself changes.
 func (s *Store) rebuildIndex(e *cachedFile, seg segment, bad *segIndex) (*segIndex, error) {
 	e.indexMu.Lock()
 	defer e.indexMu.Unlock()
@@ -47,9 +46,9 @@ func (s *Store) rebuildIndex(e *cachedFile, seg segment, bad *segIndex) (*segInd
 	return s.loadIndex(e, seg, true, false)
 }
 
-// loadIndex loads the index of a segment from its files, or only from the
-// log, and makes it e's index. The caller holds e.indexMu. Damage in the log
-// is no error: it is noted in the index, which ends there.
+// loadIndex loads a segment's index from its index files, or from the log alone, and makes it e's
+// index. The caller holds e.indexMu. Corruption in the log is not an error: it is recorded in the
+// index, which ends there.
 func (s *Store) loadIndex(e *cachedFile, seg segment, needTimes, useFiles bool) (*segIndex, error) {
 	x := newSegIndex(seg.base, s.opts.IndexIntervalBytes)
 	x.rebuilt = !useFiles
@@ -74,10 +73,10 @@ func (s *Store) loadIndex(e *cachedFile, seg segment, needTimes, useFiles bool) 
 	return x, nil
 }
 
-// loadIndexFiles takes over what the index files hold as far as it can be
-// right: entries in order, the last ones in agreement with the log. If times
-// are needed and the segment was not sealed, the time index may have lost its
-// end: then the walk begins at its last entry, not at that of the offsets.
+// loadIndexFiles loads the plausible part of the index files: entries must be in order, and the
+// last ones must match the log. If timestamps are needed and the segment is not sealed, the time
+// index may have lost its last entries; the scan then starts at its last entry instead of the
+// offset index's.
 func (s *Store) loadIndexFiles(x *segIndex, e *cachedFile, seg segment, needTimes bool, buf []byte) error {
 	rawOffsets, rawTimes, err := s.readIndexes(e)
 	if damageOf(err, e.path) != nil {
@@ -131,7 +130,7 @@ func (s *Store) readIndexFiles(logPath string) (offsets, times []byte, err error
 	return offsets, times, err
 }
 
-// verifyLastOffset tells if the last offset entry fits the log.
+// verifyLastOffset reports whether the last offset entry matches the log.
 func (x *segIndex) verifyLastOffset(w walker) (bool, error) {
 	n := len(x.offsets)
 	if n == 0 {
@@ -145,9 +144,9 @@ func (x *segIndex) verifyLastOffset(w walker) (bool, error) {
 	return h.LastOffset() == x.base+int64(x.offsets[n-1].rel), nil
 }
 
-// verifyLastTime tells if the last time entry fits the log. A segment with
-// offset entries and no time entry does not, unless it has no timestamps;
-// those are rare enough to walk.
+// verifyLastTime reports whether the last time entry matches the log. A segment with offset entries
+// but no time entry fails the check. That is wrong only for segments without timestamps, which are
+// rare enough to scan.
 func (x *segIndex) verifyLastTime(w walker) (bool, error) {
 	n := len(x.times)
 	if n == 0 {
@@ -166,7 +165,7 @@ func (x *segIndex) verifyLastTime(w walker) (bool, error) {
 	return h != nil && h.LastOffset() == target && h.MaxTimestamp() == x.times[n-1].ts, nil
 }
 
-// cutOffsetsToTimes drops the offset entries behind the last time entry.
+// cutOffsetsToTimes drops the offset entries after the last time entry.
 func (x *segIndex) cutOffsetsToTimes() {
 	n := len(x.times)
 	if n == 0 {
@@ -180,7 +179,7 @@ func (x *segIndex) cutOffsetsToTimes() {
 	x.offsets = x.offsets[:k]
 }
 
-// walk covers the batches behind the last offset entry, up to w.end.
+// walk indexes the batches after the last offset entry, up to w.end.
 func (x *segIndex) walk(w walker) error {
 	x.size, x.end, x.sinceLast = 0, x.base, 0
 	w.next = x.base
@@ -206,8 +205,8 @@ func (x *segIndex) walk(w walker) error {
 	return nil
 }
 
-// writeIndex writes the entries of x that the index files lack and cuts
-// what is behind them, and returns x as it is then. Writer only.
+// writeIndex writes the entries of x that the index files lack, truncates the files after them, and
+// returns the updated index. Writer only.
 func (s *Store) writeIndex(logPath string, x segIndex) (segIndex, error) {
 	if x.unreadable {
 		return x, nil

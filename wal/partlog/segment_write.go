@@ -11,17 +11,15 @@ import (
 // pieceBytes is how much is written under one hold of the writer lock.
 const pieceBytes = 1 << 20
 
-// writeSome writes a piece of a partition's dirty batches below upTo: to its
-// segments if there is enough of them, some have become old or they lack timestamps
-// (age.go), else to the spill buffer. It returns the bytes it wrote and whether it must
-// be called again.
-// start is a log start offset that the next durable checkpoint is sure to
-// hold: batches below it are not written. Writer lock held; the caller flushes
-// the spill buffer.
+// writeSome writes one piece of a partition's dirty batches below upTo. They go to its segments if
+// there are enough of them, some are old, or they lack timestamps (age.go), and otherwise to the
+// spill buffer. It returns the bytes written and whether it must be called again. start is a log
+// start offset that the next durable checkpoint is certain to reach; batches below it are not
+// written. Writer lock held; the caller flushes the spill buffer.
 func (s *Store) writeSome(l *Log, upTo, start int64, avoidSegments bool) (n int64, more bool, err error) {
 	v := l.view.Load()
-	// Files that the checkpoint makes superfluous have to be known to go: on a follower
-	// maybe nobody ever looks at them.
+	// Files that the checkpoint makes obsolete can be removed only if the directory is loaded, and
+	// on a follower nothing else may ever load it.
 	trims := start > l.ckptStart.Load() && !v.filesLoaded()
 	if upTo = min(upTo, v.end); v.dropped || v.fileEnd >= upTo && !trims {
 		return 0, false, nil
@@ -50,8 +48,8 @@ func (s *Store) writeSome(l *Log, upTo, start int64, avoidSegments bool) (n int6
 	return s.spillTail(l, v, upTo)
 }
 
-// spillsAll tells if the spill file takes a partition's next bytes whatever their size. Writer
-// lock held.
+// spillsAll reports whether a partition's next bytes go to the spill file regardless of their size.
+// Writer lock held.
 func (l *Log) spillsAll(v *View, avoidSegments bool) bool {
 	chain := v.spillChain()
 	if l.unreadable() {
@@ -60,9 +58,10 @@ func (l *Log) spillsAll(v *View, avoidSegments bool) bool {
 	return avoidSegments && len(chain) < maxExtents-1 && extentBytes(chain) < pieceBytes
 }
 
-// isOld tells if the newest batch must not get into one segment with the first one of the last
-// segment, which compaction leaves alone until there is another, or with the first one that is in
-// none: then they cannot stay in a spill chain either, of which retention cannot take pieces.
+// isOld reports whether the newest batch is more than segment.ms newer than one of two batches. One
+// is the first batch of the last segment, which compaction skips until there is another segment.
+// The other is the first batch not in any segment; the two then cannot share a spill chain either,
+// because retention cannot remove part of a chain.
 func (s *Store) isOld(l *Log, v *View) bool {
 	n := len(v.tail)
 	if n == 0 {
@@ -84,16 +83,16 @@ func (s *Store) isOld(l *Log, v *View) bool {
 	return isOlder(first) || len(segs) > 0 && isOlder(segs[len(segs)-1].firstTs)
 }
 
-// firstOfChain returns the max timestamp of the first batch with one in x, with which a
-// spill chain begins. The extent does not tell: it may be many that were merged. Writer
-// lock held.
+// firstOfChain returns the max timestamp of the first timestamped batch in x, the first extent of a
+// spill chain. The extent's own maxTs is not enough, because it may have been merged from many.
+// Writer lock held.
 func (s *Store) firstOfChain(l *Log, x *spillExtent) int64 {
 	if l.chain.base == x.base && l.chain.firstTs >= 0 {
 		return l.chain.firstTs
 	}
 	e, err := s.opts.Files.acquire(s, s.spillKey(x.file.seq))
 	if err != nil {
-		return x.maxTs // who reads on will report it
+		return x.maxTs // a later read will report the error
 	}
 	defer s.opts.Files.release(e)
 	h := batch.Batch(make([]byte, batch.HeaderSize))
@@ -109,8 +108,8 @@ func (s *Store) firstOfChain(l *Log, x *spillExtent) int64 {
 	return noTimestamp
 }
 
-// skipDead leaves out what lies wholly below start: if the files end there,
-// the chain and the first dirty batches need never be written.
+// skipDead skips batches wholly below start. If the data in files ends below it, the chain and the
+// first dirty batches never need to be written.
 func (l *Log) skipDead(start int64) {
 	v := l.view.Load()
 	if v.dropped || start < v.fileEnd {
@@ -130,8 +129,8 @@ func (l *Log) skipDead(start int64) {
 	}
 }
 
-// spillTail puts a piece of the dirty batches below upTo into the spill buffer, with the
-// chain so far if that has become long. It tells if there is more.
+// spillTail adds a piece of the dirty batches below upTo to the spill buffer, merged with the
+// existing chain if that has become long. It reports whether there is more to write.
 func (s *Store) spillTail(l *Log, v *View, upTo int64) (n int64, more bool, err error) {
 	if v.fileEnd >= upTo {
 		return 0, false, nil
@@ -186,8 +185,8 @@ func sumBytes(bufs [][]byte) (n int64) {
 	return n
 }
 
-// writeSegmentPiece appends the front of the spill chain, and if that is
-// taken up dirty batches below upTo, to the partition's segments.
+// writeSegmentPiece appends the front of the spill chain to the partition's segments. If that
+// exhausts the chain and withTail is set, it also appends dirty batches below upTo.
 func (s *Store) writeSegmentPiece(l *Log, v *View, upTo int64, withTail bool) (int64, error) {
 	bufs := s.bufs[:0]
 	fileEnd := v.fileEnd
@@ -247,9 +246,8 @@ type segmentWriter struct {
 	stale   bool // the reopened segment takes no more batches, see outlived
 }
 
-// appendSegments writes bufs, each of whole batches, behind segs and returns
-// the segments as they are then. Where batches are missing a new one begins. On an error
-// segs is still what is valid.
+// appendSegments appends bufs, each of whole batches, after segs and returns the updated segments.
+// A gap in the offsets starts a new segment. On error, segs remains valid.
 func (s *Store) appendSegments(l *Log, segs []segment, bufs [][]byte) (out []segment, err error) {
 	segs = slices.Clone(segs)
 	if len(bufs) == 0 {
@@ -312,7 +310,7 @@ func (s *Store) appendSegments(l *Log, segs []segment, bufs [][]byte) (out []seg
 	return append(segs, w.seg), nil
 }
 
-// reopen continues a segment. A damaged one is left alone.
+// reopen continues a segment. A corrupt one is left unchanged.
 func (w *segmentWriter) reopen(seg segment) (bool, error) {
 	e, err := w.s.opts.Files.acquire(w.s, w.l.segmentKey(&seg))
 	if err != nil {
@@ -320,7 +318,7 @@ func (w *segmentWriter) reopen(seg segment) (bool, error) {
 	}
 	x, err := w.s.indexOf(e, seg, true)
 	if err == nil && x.damage == nil && (x.size != seg.size || x.end != seg.end) {
-		// An earlier try wrote more than it published.
+		// An earlier attempt wrote more than it published.
 		e.indexMu.Lock()
 		x, err = w.s.loadIndex(e, seg, true, true)
 		e.indexMu.Unlock()

@@ -1,8 +1,8 @@
 package partlog
 
-// Bytes returns how many bytes of record batches the partition has here: those
-// in files, also below the log start until their files go, and those that are
-// in memory alone. The first call after open looks at the directory.
+// Bytes returns the size of the partition's record batches in this replica: those in files,
+// including files below the log start that are not removed yet, and those only in memory. The first
+// call after open loads the directory.
 func (v *View) Bytes() (int64, error) {
 	if v.dropped {
 		return 0, nil

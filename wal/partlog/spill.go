@@ -9,7 +9,7 @@ import (
 	"chronik/wal/invariant"
 )
 
-// spillFile is a spill file with what is still needed of it.
+// spillFile is a spill file and the accounting of its live bytes.
 type spillFile struct {
 	seq  int64
 	size int64
@@ -17,7 +17,7 @@ type spillFile struct {
 	live int64    // bytes that layouts refer to; guarded by the writer lock
 	// spare are bytes that may be needed, see layout.spare; guarded by the writer lock.
 	spare int64
-	// doubtful: its directory is damaged, so that only what is confirmed counts.
+	// doubtful: its directory is corrupt, so only confirmed extents are used.
 	doubtful bool
 	// obsolete: it holds deleted records, and [Store.Sweep] will empty it. Guarded by the writer lock.
 	obsolete bool
@@ -26,7 +26,7 @@ type spillFile struct {
 // sparse reports whether less than a quarter of the file is needed. Writer lock held.
 func (f *spillFile) sparse() bool { return f.live*4 < f.size }
 
-// dead tells if nothing needs the file. Writer lock held.
+// dead reports whether the file is no longer needed. Writer lock held.
 func (f *spillFile) dead() bool { return f.live == 0 && f.spare == 0 }
 
 // spillWriter is the spill file that is being written. Guarded by the writer
@@ -35,14 +35,14 @@ type spillWriter struct {
 	file    *spillFile
 	e       *cachedFile // pinned
 	entries []spillEntry
-	refused bool // there may be bytes behind file.size
+	refused bool // a write failed: there may be bytes after file.size
 }
 
-// pendingSpill is batches of a partition in the write buffer, published after the write.
+// pendingSpill holds a partition's extents in the write buffer. They are published after the write.
 type pendingSpill struct {
 	log     *Log
 	extents []spillExtent
-	replace bool  // they stand for the whole chain so far
+	replace bool  // they replace the whole existing chain
 	fileEnd int64 // of the view to publish
 }
 
@@ -51,19 +51,19 @@ const (
 	// maxExtents is how many extents a partition's chain has before it is
 	// merged into one.
 	maxExtents = 32
-	// maxUnreadExtents and maxUnreadBytes bound what a partition gets in spill files while
-	// those before cannot be read.
+	// maxUnreadExtents and maxUnreadBytes bound a partition's spill chain while its earlier data
+	// cannot be read.
 	maxUnreadExtents = 512
 	maxUnreadBytes   = 64 << 20
 	// maxSpillFileBytes bounds a spill file that grows between flushes.
 	maxSpillFileBytes = 1 << 30
 )
 
-// addSpill copies batches, of which x says everything but the place, into the spill buffer.
-// whole tells that they follow each other. Writer lock held.
+// addSpill copies batches into the spill buffer. x describes them, except for their position. whole
+// is set if they are contiguous. Writer lock held.
 //
-// An open takes an extent as a whole or not at all. So none may reach over the end that
-// the next checkpoint names, also if appends go on and write what came after it.
+// Open accepts or discards an extent as a whole. No extent may therefore straddle the end recorded
+// by the next checkpoint, even if concurrent appends write later batches.
 func (s *Store) addSpill(p pendingSpill, x spillExtent, bufs [][]byte, whole bool) {
 	x.pos = int64(len(s.spillBuf)) // relative until written
 	for _, b := range bufs {
@@ -77,8 +77,7 @@ func (s *Store) addSpill(p pendingSpill, x spillExtent, bufs [][]byte, whole boo
 	s.spillPending = append(s.spillPending, p)
 }
 
-// splitExtent returns the extents that batches make if one has to end at an offset, and
-// wherever batches are missing.
+// splitExtent splits a run of batches into extents at offset at and at every gap.
 func splitExtent(x spillExtent, at int64, run []byte) (extents []spillExtent) {
 	for pos := x.pos; len(run) > 0; {
 		b, rest, err := batch.Next(run)
@@ -164,14 +163,14 @@ func refer(extents []spillExtent) {
 	}
 }
 
-// unrefer gives up extents that no layout refers to any more.
+// unrefer releases extents that no layout refers to any more.
 func unrefer(extents []spillExtent) {
 	for i := range extents {
 		extents[i].file.live -= extents[i].len
 	}
 }
 
-// unspare gives up extents that are not needed to fill a hole.
+// unspare releases extents that are not needed to fill a hole.
 func unspare(extents []spillExtent) {
 	for i := range extents {
 		extents[i].file.spare -= extents[i].len
@@ -190,9 +189,9 @@ func (s *Store) createSpill() error {
 	return nil
 }
 
-// sealSpill makes a spill file good: extents first, then the footer, then its
-// name. The caller has synced everything that was written before it. After an
-// error it may be called again, unless the error is final.
+// sealSpill completes a spill file by syncing its extents, then its footer, then its name. The
+// caller has synced everything written before it. After an error it may be called again, unless the
+// error is final.
 func (s *Store) sealSpill(w *spillWriter) error {
 	if err := w.e.f.Sync(); err != nil {
 		return s.fail(syncError(w.e.path, err))
@@ -226,20 +225,20 @@ func (s *Store) sealSpill(w *spillWriter) error {
 	return nil
 }
 
-// spillVictims returns the sealed spill files to empty: those that are damaged
-// or mostly dead, and the emptiest ones above the bound. Writer lock held.
+// spillVictims returns the sealed spill files to empty: those that are corrupt or mostly dead, and
+// the emptiest ones beyond MaxSpillFiles. Writer lock held.
 func (s *Store) spillVictims() []*spillFile {
 	var victims, others []*spillFile
 	for _, f := range s.spills {
 		switch {
-		case f.dead(): // goes with the next commit
+		case f.dead(): // removed by the next commit
 		case f.doubtful || f.sparse():
 			victims = append(victims, f)
 		default:
 			others = append(others, f)
 		}
 	}
-	// The flush that asks adds one file.
+	// The calling flush adds one file.
 	if excess := len(others) + 1 - s.opts.MaxSpillFiles; excess > 0 {
 		slices.SortFunc(others, func(a, b *spillFile) int { return int(a.live - b.live) })
 		victims = append(victims, others[:min(excess, len(others))]...)
@@ -247,10 +246,9 @@ func (s *Store) spillVictims() []*spillFile {
 	return victims
 }
 
-// moveChain rewrites the whole spill chain of a partition: a larger one, or one without
-// timestamps (age.go), into the segments, any other into the spill file that is being written.
-// Chains that do not touch victim stay, and so do those that cannot be read now.
-// Writer lock held.
+// moveChain rewrites a partition's whole spill chain. A large chain, or one without timestamps
+// (age.go), goes to the segments, and any other to the current spill file. Chains with no extent in
+// victim, and chains that cannot be read now, are left in place. Writer lock held.
 func (s *Store) moveChain(l *Log, victim *spillFile) (wrote int64, err error) {
 	v := l.view.Load()
 	touches := func(x spillExtent) bool { return x.file == victim }
@@ -280,7 +278,7 @@ func (s *Store) moveChain(l *Log, victim *spillFile) (wrote int64, err error) {
 	return int64(len(chain)), nil
 }
 
-// joinExtents returns the extent that a chain makes when it is one.
+// joinExtents returns the extent that results from merging a chain.
 func joinExtents(chain []spillExtent) spillExtent {
 	x := spillExtent{base: chain[0].base, end: chain[len(chain)-1].end, maxTs: noTimestamp}
 	for i := range chain {
@@ -289,10 +287,10 @@ func joinExtents(chain []spillExtent) spillExtent {
 	return x
 }
 
-// readChain returns the sound batches of extents, and if none is missing between them.
-// Damage is reported; moving the others on leaves a hole, which reads report. An extent that
-// the disk does not give may be readable again, or is mended soon: it is damage that is
-// returned, unless the caller can wait no longer and gives it up. Writer lock held.
+// readChain returns the intact batches of extents, and whether they are contiguous. Corruption is
+// reported; moving the intact batches leaves a hole, which reads report. An extent with an I/O
+// error may become readable again or be repaired soon, so that is returned as an error, unless
+// giveUp is set because the caller cannot wait any longer. Writer lock held.
 func (s *Store) readChain(l *Log, extents []spillExtent, giveUp bool) (out []byte, whole bool, err error) {
 	out, whole = make([]byte, 0, extentBytes(extents)), true
 	v := l.view.Load()
@@ -321,7 +319,7 @@ func (s *Store) readChain(l *Log, extents []spillExtent, giveUp bool) (out []byt
 	return out, whole, nil
 }
 
-// readAround reads what the disk gives of an extent, and leaves the rest zero.
+// readAround reads the readable sectors of an extent and leaves the rest zero.
 func (s *Store) readAround(x *spillExtent, b []byte) {
 	clear(b)
 	e, err := s.opts.Files.acquire(s, s.spillKey(x.file.seq))
@@ -329,7 +327,7 @@ func (s *Store) readAround(x *spillExtent, b []byte) {
 		return
 	}
 	defer s.opts.Files.release(e)
-	const sector, most = 4096, 8 // each may take the disk seconds
+	const sector, most = 4096, 8 // each failed read may take seconds
 	for at, refused := 0, 0; at < len(b) && refused < most; {
 		to := min(len(b), at+sector-int((x.pos+int64(at))%sector))
 		if err := readFull(e.f, e.path, b[at:to], x.pos+int64(at)); err != nil {
@@ -340,19 +338,19 @@ func (s *Store) readAround(x *spillExtent, b []byte) {
 	}
 }
 
-// unreadable tells if the partition's directory or its spill chain could not be read. They are
-// left alone until it is mended. Writer lock held.
+// unreadable reports whether the partition's directory or spill chain could not be read. They are
+// left untouched until the partition is repaired. Writer lock held.
 func (l *Log) unreadable() bool { return l.unread && l.Damage() != nil }
 
-// leaveAlone is unlessDamaged, and has the partition go on in spill files for now. Writer lock
-// held.
+// leaveAlone is like unlessDamaged, and also directs the partition's writes to spill files for now.
+// Writer lock held.
 func (l *Log) leaveAlone(err error) error {
 	err = l.unlessDamaged(err)
 	l.unread = l.unread || err == nil
 	return err
 }
 
-// unlessDamaged reports an error that is damage of the partition's files, and returns others.
+// unlessDamaged reports err if it is corruption of the partition's files, and otherwise returns it.
 func (l *Log) unlessDamaged(err error) error {
 	damage := damageOf(err, l.store.partitionDir(l.id))
 	if damage == nil {
@@ -388,8 +386,8 @@ func (s *Store) readExtent(v *View, x *spillExtent, dst []byte) error {
 	return nil
 }
 
-// chainFrom returns the part of a chain that lies behind an offset at which a batch
-// begins. If the extent with that offset is damaged, it is reported and left out.
+// chainFrom returns the part of a chain from offset on, which must be a batch boundary. If the
+// extent with that offset is corrupt, it is reported and omitted.
 func (l *Log) chainFrom(chain []spillExtent, offset int64) ([]spillExtent, error) {
 	for len(chain) > 0 && chain[0].end <= offset {
 		chain = chain[1:]
@@ -436,7 +434,7 @@ func (l *Log) dropChain() {
 	}
 }
 
-// report notes the first damage of a partition and tells the owner.
+// report records a partition's first corruption and notifies the owner.
 func (l *Log) report(damage *CorruptionError) {
 	if !l.damage.CompareAndSwap(nil, damage) {
 		return

@@ -35,9 +35,9 @@ import (
 //
 // The CRC covers the directory and the footer before it. The footer is
 // written and synced only after all extents, and all segment bytes that were
-// written before them, are synced. So a file with a good footer is good as a
+// written before them, are synced. So a file with a valid footer is valid as a
 // whole, and everything below its extents is durable, whether or not a
-// checkpoint knows the file; one without is from a flush that did not end.
+// checkpoint knows the file; a file without one is from an incomplete flush.
 const (
 	spillVersion    = 1
 	spillEntryBytes = 48
@@ -73,16 +73,16 @@ func spillDirectory(seq, pos int64, entries []spillEntry) []byte {
 	return append(dst, spillMagic...)
 }
 
-// spillDirectoryRead is what a spill file says it holds.
+// spillDirectoryRead is the parsed directory of a spill file.
 type spillDirectoryRead struct {
 	entries []spillEntry
-	found   bool // false: the file is from a flush that did not end
+	found   bool // false: the file is from an incomplete flush
 	sound   bool // false: entries may be missing, or wrong
 }
 
-// readSpillDirectory reads the directory of a spill file. The footer says most things
-// twice, so that a file whose footer is damaged is not taken for one that has none. A newer
-// version is a [VersionError], unless the checksum is that of this one: then the number is damaged.
+// readSpillDirectory reads the directory of a spill file. The footer is largely redundant, so that
+// a corrupt footer is not mistaken for a missing one. A newer version is a [VersionError], unless
+// the checksum is valid for the current version: then the version field itself is corrupt.
 func readSpillDirectory(fsys vfs.FS, path string, seq int64) (d spillDirectoryRead, err error) {
 	f, err := fsys.Open(path)
 	if err != nil {
@@ -134,7 +134,8 @@ func readSpillDirectory(fsys vfs.FS, path string, seq int64) (d spillDirectoryRe
 	return d, newer
 }
 
-// setSpillFooter writes what is known of the footer at the end of b, all but the CRC.
+// setSpillFooter overwrites the footer at the end of b with the expected values, except for the
+// CRC.
 func setSpillFooter(b []byte, seq, pos int64) {
 	n := len(b) - spillFooter
 	binary.BigEndian.PutUint64(b[n:], uint64(seq))
@@ -144,17 +145,17 @@ func setSpillFooter(b []byte, seq, pos int64) {
 	copy(b[n+32:], spillMagic)
 }
 
-// turnBack mends a directory in which one bit is wrong, and tells if it did: the difference
-// of the checksums says which. b ends with the footer.
+// turnBack corrects a single flipped bit in a directory and reports whether it did. The difference
+// between the checksums identifies the bit. b ends with the footer.
 func turnBack(b []byte) bool {
 	n := len(b) - spillFooter + 28
 	sum := crc32.Checksum(b[:n], castagnoli)
 	wrong := sum ^ binary.BigEndian.Uint32(b[n:])
-	if bits.OnesCount32(wrong) == 1 { // of the checksum itself
+	if bits.OnesCount32(wrong) == 1 { // the bit is in the checksum itself
 		binary.BigEndian.PutUint32(b[n:], sum)
 		return true
 	}
-	var bit [8]uint32 // the difference that each bit of the byte at hand makes
+	var bit [8]uint32 // checksum difference caused by each bit of the current byte
 	for i := range bit {
 		bit[i] = castagnoli[1<<i]
 	}
@@ -180,7 +181,7 @@ func parseSpillDirectory(b []byte, pos int64) ([]spillEntry, bool) {
 	return parseSpillEntries(b[:n], pos)
 }
 
-// parseSpillEntries returns the entries that can be right, and if all of them can.
+// parseSpillEntries returns the plausible entries, and whether all entries are plausible.
 func parseSpillEntries(b []byte, pos int64) ([]spillEntry, bool) {
 	entries := make([]spillEntry, 0, len(b)/spillEntryBytes)
 	all := true
@@ -199,13 +200,11 @@ func parseSpillEntries(b []byte, pos int64) ([]spillEntry, bool) {
 	return entries, all
 }
 
-// resolveChain picks from the extents of a partition that lie in good spill
-// files a chain without gaps that ends at end, and reaches down as far as any
-// does, but not further than needed for logStart.
+// resolveChain selects from a partition's extents in complete spill files a contiguous chain that
+// ends at end. The chain reaches as far down as possible, but no further than needed for logStart.
 //
-// Why as far as possible: the chain of the checkpoint is among the candidates
-// and its bytes below are durable in segments, so that a longer one begins
-// where segments are durable too. A shorter one need not.
+// The checkpoint's chain is among the candidates, and the bytes below it are durable in segments. A
+// longer chain therefore also starts where segments are durable, while a shorter one might not.
 func resolveChain(candidates []spillExtent, logStart, end int64) []spillExtent {
 	byStart := map[int64]*spillExtent{}
 	low := end

@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// openSpills reads the directories of the spill files, gives each partition
-// its chain, and deletes the files that are of no use. One that cannot be read is
-// left alone: who misses records in it is found damaged.
+// openSpills reads the directories of the spill files, builds each partition's chain and deletes
+// unneeded files. An unreadable file is left in place; partitions that lack its records are
+// detected as corrupt.
 func (s *Store) openSpills(durable []Durable) error {
 	dir := s.spillDir()
 	names, err := s.opts.FS.List(dir)
@@ -79,9 +79,8 @@ func (s *Store) addCandidates(seq int64, d *spillDirectoryRead, voids map[uint64
 	f.ids = slices.Compact(f.ids)
 }
 
-// openChain takes the chain of a partition over, and notes which of the other extents may
-// have what is missing before it: the chain or its segments may have lost some. That is
-// found out when the partition's directory is looked at.
+// openChain sets a partition's chain and keeps the earlier extents as spares, in case the chain or
+// the segments have lost batches. That is determined when the partition's directory is loaded.
 func (l *Log) openChain(candidates []spillExtent) {
 	if len(candidates) == 0 {
 		return
@@ -107,7 +106,7 @@ func (l *Log) openChain(candidates []spillExtent) {
 	})
 }
 
-// fill returns the spare extents that have what is missing in [from, to).
+// fill returns the spare extents that cover missing offsets in [from, to).
 func (l *Log) fill(spare []spillExtent, from, to int64) (filled []spillExtent) {
 	spare = slices.Clone(spare)
 	slices.SortFunc(spare, func(a, b spillExtent) int { return cmp.Or(cmp.Compare(a.base, b.base), cmp.Compare(b.end, a.end)) })
@@ -128,8 +127,9 @@ func (l *Log) fill(spare []spillExtent, from, to int64) (filled []spillExtent) {
 	return filled
 }
 
-// fillBetween makes segments of spare extents that have what is missing between two others: their
-// file could not be read when the second one was begun. Writer lock held.
+// fillBetween creates segments from spare extents that fill the gap between two segments. Such a
+// gap arises if the spill file was unreadable when the second segment was started. Writer lock
+// held.
 func (l *Log) fillBetween(segs []segment, spare []spillExtent) []segment {
 	spare = slices.Clone(spare)
 	slices.SortFunc(spare, func(a, b spillExtent) int { return cmp.Compare(b.end, a.end) })
@@ -145,19 +145,20 @@ func (l *Log) fillBetween(segs []segment, spare []spillExtent) []segment {
 		}
 		filled, err := l.store.appendSegments(l, nil, [][]byte{run})
 		if err != nil {
-			continue // what it has left is cleared
+			continue // the remains of the failed write are cleared later
 		}
 		for i := range filled {
 			filled[i].sealed = true
 		}
 		segs[at].end = x.base
-		l.store.opts.Files.removeKey(l.segmentKey(&segs[at])) // its index says that it is too short
+		l.store.opts.Files.removeKey(l.segmentKey(&segs[at])) // its cached index reports it as too short
 		segs = slices.Insert(segs, at+1, filled...)
 	}
 	return segs
 }
 
-// endOf returns where the batches of a segment end, which may be before the next one begins, or -1.
+// endOf returns the end of a segment's batches, which may be before the next segment's start, or -1
+// on error.
 func (l *Log) endOf(seg *segment) int64 {
 	if seg.gaps() || seg.kept {
 		return seg.end
@@ -175,8 +176,8 @@ func (l *Log) endOf(seg *segment) int64 {
 	return x.end
 }
 
-// confirms tells if an extent has what a damaged directory says of it, and if the directory
-// does not say so of another one, too: then one of them is another partition's.
+// confirms reports whether an extent matches its entry in a corrupt directory, and no other entry
+// there claims the same offsets. If one does, one of the two belongs to another partition.
 func (l *Log) confirms(spare []spillExtent, x *spillExtent) bool {
 	for i := range spare {
 		if y := &spare[i]; y.file == x.file && y.pos != x.pos && y.base < x.end && x.base < y.end {
@@ -186,8 +187,8 @@ func (l *Log) confirms(spare []spillExtent, x *spillExtent) bool {
 	return l.store.readExtent(l.view.Load(), x, make([]byte, x.len)) == nil
 }
 
-// When another replica's state takes the place of a partition's log, the old batches may
-// stay in spill files that others need. An empty file tells that they do not count:
+// When a snapshot replaces a partition's log, its old batches may remain in spill files that other
+// partitions need. An empty file marks them as invalid:
 //
 //	00000000000000000017-42.void    partition 42 has nothing in spill files up to 17
 const voidSuffix = ".void"
@@ -204,28 +205,28 @@ func parseVoid(name string) (partition uint64, seq int64, ok bool) {
 	return partition, seq, ok && err == nil && err2 == nil && name == voidName(partition, seq)
 }
 
-// openVoids returns up to which spill file the batches of partitions do not count.
+// openVoids returns, by partition, the number of the last spill file whose batches are invalid.
 func (s *Store) openVoids(names []string) map[uint64]int64 {
 	voids := make(map[uint64]int64)
 	for _, name := range names {
 		if partition, seq, ok := parseVoid(name); ok {
 			voids[partition] = max(voids[partition], seq)
 			s.voids = append(s.voids, void{partition: partition, seq: seq, written: true})
-			s.spillSeq = max(s.spillSeq, seq) // that file may be gone, and a new one must not get its number
+			s.spillSeq = max(s.spillSeq, seq) // that file may be gone, and its number must not be reused
 		}
 	}
 	return voids
 }
 
-// void says that a partition has nothing in spill files up to a number.
+// void records that a partition has nothing in spill files up to a number.
 type void struct {
 	partition uint64
 	seq       int64
 	written   bool
 }
 
-// voidSpilled has nothing count that spill files have of a partition so far. That is durable
-// with the next flush. Writer lock held, and no flush is running.
+// voidSpilled invalidates all of a partition's batches in existing spill files. That becomes
+// durable with the next flush. The writer lock is held and no flush is running.
 func (s *Store) voidSpilled(partition uint64) {
 	if s.spill != nil {
 		s.unsealed = append(s.unsealed, s.spill)
@@ -239,8 +240,8 @@ func (s *Store) voidSpilled(partition uint64) {
 	}
 }
 
-// spilledUpTo tells if some complete spill file up to a number has batches of a partition, or may
-// have. One that nothing needs counts as long as it is there.
+// spilledUpTo reports whether any complete spill file up to a number may have batches of a
+// partition. An unneeded file counts until it is removed.
 func (s *Store) spilledUpTo(partition uint64, seq int64) bool {
 	has := func(f *spillFile) bool {
 		_, ok := slices.BinarySearch(f.ids, partition)
@@ -250,7 +251,7 @@ func (s *Store) spilledUpTo(partition uint64, seq int64) bool {
 		slices.ContainsFunc(s.spills, has) || slices.ContainsFunc(s.leaving, has)
 }
 
-// writeVoids creates the files that voidSpilled has asked for. Writer lock held.
+// writeVoids creates the marker files requested by voidSpilled. Writer lock held.
 func (s *Store) writeVoids() error {
 	for i := range s.voids {
 		v := &s.voids[i]
@@ -268,7 +269,7 @@ func (s *Store) writeVoids() error {
 	return nil
 }
 
-// idleVoids forgets, and returns the names of, those whose spill files are gone. Writer lock
+// idleVoids drops the voids whose spill files are gone and returns their file names. Writer lock
 // held.
 func (s *Store) idleVoids() (names []string) {
 	s.voids = slices.DeleteFunc(s.voids, func(v void) bool {

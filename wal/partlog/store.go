@@ -12,7 +12,7 @@ import (
 	"chronik/wal/vfs"
 )
 
-// Durable is what the checkpoint says about a partition at open.
+// Durable is the checkpoint's description of a partition.
 type Durable struct {
 	ID       uint64
 	LogStart int64
@@ -25,8 +25,8 @@ type Durable struct {
 	Forgotten int64              // see Log.ForgetAborted
 }
 
-// Store holds the partition logs of one shard replica. See the package
-// comment for who may call what.
+// Store holds the partition logs of one shard replica. See the package comment for concurrency
+// rules.
 type Store struct {
 	opts Options
 	id   uint64
@@ -44,7 +44,7 @@ type Store struct {
 	failed  atomic.Pointer[error] // the first fsync error, final
 	current atomic.Pointer[Flush] // begun and not committed
 	buffers bufferPool
-	reading sync.RWMutex // held by who has a kept log file open, and while the name of one goes
+	reading sync.RWMutex // read-locked while a kept log file is open; locked before unlinking one
 
 	// mu guards the maps and lists below. Nothing is called while it is held.
 	mu      sync.RWMutex
@@ -53,7 +53,7 @@ type Store struct {
 	gone    map[uint64]struct{} // dropped before: spill files may still have batches
 	chunks  list.List           // of *chunk, in the order of their creation
 	pins    int                 // see Pin
-	pinned  []fileKey           // to be removed when nothing pins
+	pinned  []fileKey           // to be removed after the last pin is released
 
 	// cleanMu is held by the cleaner for the whole of its work on one partition,
 	// and by Close.
@@ -73,7 +73,7 @@ type writerState struct {
 	spillBuf      []byte
 	spillPending  []pendingSpill
 	voids         []void
-	leaving       []*spillFile     // needed by nothing, and not removed yet
+	leaving       []*spillFile     // no longer needed, but not removed yet
 	unreadSpills  []int64          // numbers of those whose directory could not be read
 	bufs          [][]byte         // scratch
 	refused       map[fileKey]*Log // segments to clear, see failed_write.go
@@ -89,12 +89,11 @@ type drop struct {
 	files *layout
 }
 
-// Open opens the store in opts.Dir as of the checkpoint that durable comes
-// from; with none the store is empty. It deletes what the checkpoint does not
-// know (R10): directories of unknown partitions and unfinished spill files.
-// It opens no file of a partition: each directory is brought in line with the
-// checkpoint when the partition is first touched. The caller then appends
-// what its log holds after the checkpoint.
+// Open opens the store in opts.Dir at the checkpoint that durable describes; without one, the store
+// is empty. It deletes what the checkpoint does not know (R10): directories of unknown partitions
+// and unfinished spill files. It opens no partition files: each directory is reconciled with the
+// checkpoint on first use. The caller then appends the batches that its log holds after the
+// checkpoint.
 //
 // A *[VersionError] means that a newer version wrote the directory.
 func Open(opts Options, durable []Durable) (*Store, error) {
@@ -152,9 +151,9 @@ func (s *Store) newLog(d *Durable) *Log {
 	return l
 }
 
-// openPartitions deletes the directories of unknown partitions, and of empty ones,
-// in which nobody might ever look for what a crash left there. It notes which
-// partitions have none, so that they need not be looked at later.
+// openPartitions deletes the directories of unknown partitions. It also deletes those of empty
+// partitions, which might never be loaded and cleaned up after a crash. It marks partitions without
+// a directory as loaded.
 func (s *Store) openPartitions() error {
 	names, err := s.opts.FS.List(s.opts.Dir)
 	if err != nil {
@@ -182,7 +181,7 @@ func (s *Store) openPartitions() error {
 			l.setLoaded()
 			continue
 		}
-		if _, err := l.filesAnyway(); err != nil { // it should have segments, and is damaged
+		if _, err := l.filesAnyway(); err != nil { // it should have segments, so it is corrupt
 			return err
 		}
 	}
@@ -257,7 +256,7 @@ func (s *Store) Create(id uint64, logStart int64) (*Log, error) {
 	return l, nil
 }
 
-// wasDropped tells once if an id that is free now was in use before.
+// wasDropped reports, once, whether a currently free id was in use before.
 func (s *Store) wasDropped(id uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -266,9 +265,9 @@ func (s *Store) wasDropped(id uint64) bool {
 	return gone
 }
 
-// Drop removes a partition: readers get [ErrDropped] and its tail memory is
-// given back at once; its files go after the next durable checkpoint (R10).
-// An unknown id is ignored. Apply goroutine only.
+// Drop removes a partition. Readers get [ErrDropped] and its tail memory is freed immediately; its
+// files are removed after the next durable checkpoint (R10). An unknown id is ignored. Apply
+// goroutine only.
 func (s *Store) Drop(id uint64) {
 	s.mu.Lock()
 	l := s.logs[id]
@@ -282,8 +281,7 @@ func (s *Store) Drop(id uint64) {
 	}
 }
 
-// Damaged returns the ids of partitions in which damage was found, ascending.
-// Goroutine-safe.
+// Damaged returns the ids of partitions in which corruption was found, ascending. Goroutine-safe.
 func (s *Store) Damaged() []uint64 {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -297,10 +295,9 @@ func (s *Store) Damaged() []uint64 {
 	return ids
 }
 
-// Close closes the files. What no flush wrote is left to the write-ahead log.
-// Reads of the tail go on working for views that exist, others return
-// [ErrClosed]. No flush may run; a cleaning ends soon. Apply goroutine, or after
-// it has ended.
+// Close closes the files. Unflushed batches remain in the write-ahead log. Existing views can still
+// read the tail; other reads return [ErrClosed]. No flush may be running; a compaction in progress
+// stops soon. Call it on the apply goroutine or after that has exited.
 func (s *Store) Close() error {
 	if s.closed.Swap(true) {
 		return ErrClosed
@@ -346,7 +343,7 @@ func (s *Store) fail(err error) error {
 	return err
 }
 
-// failure returns the fsync error that ended the store's writing, or nil.
+// failure returns the fsync error that stopped the store's writes, or nil.
 func (s *Store) failure() error {
 	if err := s.failed.Load(); err != nil {
 		return *err

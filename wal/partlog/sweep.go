@@ -10,7 +10,7 @@ import (
 // is deleted, and an idle shard has no further flush.
 //
 // Sweep does no I/O unless there is such a file. The last checkpoint stays valid, so no new
-// one is needed. It must not run beside BeginFlush, a flush or Replace, nor between Replace
+// one is needed. It must not overlap BeginFlush, a flush or Replace, nor between Replace
 // and its checkpoint. Errors are those of [Flush.Run]; the next call tries again.
 func (s *Store) Sweep(ctx context.Context) error {
 	prev := s.current.Load()

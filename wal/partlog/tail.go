@@ -12,18 +12,17 @@ import (
 // it get a chunk of their own size, so that they waste nothing.
 const chunkBytes = 1 << 20
 
-// chunk is tail memory that all partitions of a store fill in the order of
-// their appends, or a log entry that was lent with batches for many of them. Its
-// bytes hold no pointers and are written once, before the view that shows them is
-// published. The store forgets a chunk when no partition needs it any more;
-// readers that still hold it keep it alive.
+// chunk is a piece of tail memory: either a buffer that all partitions of a store fill in append
+// order, or a lent log entry with batches for many of them. Its bytes hold no pointers and are
+// written once, before a view that refers to them is published. The store forgets a chunk when no
+// partition needs it; readers that still hold it keep it alive.
 type chunk struct {
 	id  uint64
 	buf []byte
-	// live counts the bytes that some partition's view still refers to, and one more
-	// while the chunk is filled or lent. The store forgets it at 0.
+	// live counts the bytes that views still refer to, plus one while the chunk is being filled or
+	// lent. The store forgets the chunk at 0.
 	live atomic.Int64
-	// index is that of the log entry which the chunk is; 0 for memory of our own.
+	// index is the Raft index of the lent entry, or 0 for the store's own memory.
 	index  uint64
 	listed *list.Element // in Store.chunks, whose lock guards it; nil once forgotten
 
@@ -44,17 +43,17 @@ type tailEntry struct {
 
 func (e *tailEntry) bytes() []byte { return e.c.buf[e.off : e.off+e.len : e.off+e.len] }
 
-// lendShare is the part of a chunk's size from which on a log entry becomes a chunk
-// of its own. A smaller one is copied: chunks have a price, too.
+// lendShare sets the minimum size of a lent entry to 1/lendShare of a chunk. Smaller entries are
+// copied, because each chunk has an overhead.
 const lendShare = 64
 
-// Lend tells that the batches of the next appends lie in the command of a log entry
-// whose memory may be kept and never changes; nil ends that. Those that already have
-// their base offset and leader epoch are then not copied. index is the entry's in
-// Options.Log, 0 if it is not there. Apply goroutine only.
+// Lend declares that the batches of the following appends are inside cmd, a log entry's command
+// that is immutable and may be retained. Pass nil to end that. Batches that already have their base
+// offset and leader epoch are then not copied. index is the entry's index in Options.Log, or 0 if
+// it is not there. Apply goroutine only.
 func (s *Store) Lend(index uint64, cmd []byte) {
 	if s.lent != nil {
-		s.lose(s.lent, 1) // what kept it from being forgotten meanwhile
+		s.lose(s.lent, 1) // the reference held while it was lent
 	}
 	s.lent, s.offer = nil, nil
 	if len(cmd) >= s.opts.ChunkBytes/lendShare {
@@ -62,15 +61,15 @@ func (s *Store) Lend(index uint64, cmd []byte) {
 	}
 }
 
-// borrow returns the chunk in which b lies and its place there, counted as live,
-// or nil if b has to be copied. Apply goroutine only.
+// borrow returns the lent chunk that contains b and b's position in it, and counts b as live. It
+// returns nil if b must be copied. Apply goroutine only.
 func (s *Store) borrow(b batch.Batch, base int64, epoch int32) (*chunk, uint32) {
 	if s.offer == nil || b.BaseOffset() != base || b.LeaderEpoch() != epoch {
 		return nil, 0
 	}
 	off := uintptr(unsafe.Pointer(&b[0])) - uintptr(unsafe.Pointer(&s.offer[0]))
 	if off >= uintptr(len(s.offer)) {
-		return nil, 0 // a transaction marker, which the machine has made
+		return nil, 0 // a transaction marker built by the state machine
 	}
 	if s.lent == nil {
 		s.lent = s.newChunk(s.offer, 1)
@@ -98,7 +97,7 @@ func (s *Store) alloc(n int) (*chunk, uint32) {
 	return c, uint32(off)
 }
 
-// newChunk charges and lists a chunk, of which live bytes are taken.
+// newChunk charges a chunk to the budget and lists it, with the given live count.
 func (s *Store) newChunk(buf []byte, live int) *chunk {
 	s.chunkID++
 	c := &chunk{id: s.chunkID, buf: buf}
@@ -110,8 +109,8 @@ func (s *Store) newChunk(buf []byte, live int) *chunk {
 	return c
 }
 
-// stopFilling gives the current chunk up, so that it is forgotten as soon as
-// its last batch is in a file. Apply goroutine only.
+// stopFilling stops using the current chunk, so that it is forgotten as soon as its last batch is
+// in a file. Apply goroutine only.
 func (s *Store) stopFilling() {
 	if c := s.cur; c != nil {
 		s.cur = nil
@@ -119,7 +118,7 @@ func (s *Store) stopFilling() {
 	}
 }
 
-// lose counts n bytes of a chunk as not needed any more, and forgets it with the last ones.
+// lose subtracts n from a chunk's live bytes and forgets the chunk at 0.
 func (s *Store) lose(c *chunk, n int64) {
 	if c.live.Add(-n) == 0 {
 		s.forgetChunk(c)
@@ -134,7 +133,7 @@ func (s *Store) forgetChunk(c *chunk) {
 		c.listed = nil
 	}
 	s.mu.Unlock()
-	if listed != nil { // Close has not been faster
+	if listed != nil { // unless Close has already forgotten it
 		s.opts.Budget.release(int64(len(c.buf)))
 	}
 }
@@ -186,8 +185,7 @@ func keepTail(tail []tailEntry, k int) []tailEntry {
 	return kept
 }
 
-// forget gives up the chunk memory of entries that were in a view and are not
-// in the one published after it.
+// forget releases the chunk memory of entries that were dropped from the view.
 func (s *Store) forget(entries []tailEntry) {
 	for i := range entries {
 		s.lose(entries[i].c, int64(entries[i].len))

@@ -7,7 +7,7 @@ import (
 	"chronik/protocol/batch"
 )
 
-// timestampOffset is a record's place and time.
+// timestampOffset is a record's offset, timestamp and leader epoch.
 type timestampOffset struct {
 	offset, timestamp int64
 	epoch             int32
@@ -39,10 +39,10 @@ type timeQuery struct {
 	found   bool
 }
 
-// done tells if the search can stop.
+// done reports whether the search can stop.
 func (q *timeQuery) done() bool { return q.found && !q.largest }
 
-// may tells if batches with this max timestamp can change the result.
+// may reports whether batches with this max timestamp can change the result.
 func (q *timeQuery) may(maxTs int64) bool {
 	if q.largest {
 		return !q.found || maxTs > q.best.timestamp
@@ -76,7 +76,7 @@ func (v *View) search(q timeQuery) (offset, timestamp int64, epoch int32, found 
 		}
 		v = now
 		if q.found && q.best.offset < v.logStart {
-			q.found, q.from = false, v.logStart // others may have lost against it
+			q.found, q.from = false, v.logStart // the best match was deleted, and may have hidden others
 		}
 		q.from = max(q.from, v.logStart)
 		err = v.searchFiles(&q)
@@ -95,9 +95,8 @@ func (v *View) search(q timeQuery) (offset, timestamp int64, epoch int32, found 
 	return q.best.offset, q.best.timestamp, q.best.epoch, true, nil
 }
 
-// searchFiles searches what is below the tail, or all of it if some of the
-// tail is in files as well. After an error the next search goes on with the file
-// that it stopped at.
+// searchFiles searches the files unless the tail covers the whole range. After an error, the next
+// call resumes at the file that failed.
 func (v *View) searchFiles(q *timeQuery) error {
 	if len(v.tail) > 0 && v.tail[0].base <= q.from {
 		return nil
@@ -191,7 +190,7 @@ func (v *View) searchIndexed(q *timeQuery, e *cachedFile, seg segment, x *segInd
 	return v.searchRun(q, w, &timeHint{offset: x.base + int64(entry.rel), ts: entry.ts})
 }
 
-// timeHint is what a time index entry says, to be compared with the log.
+// timeHint is a time index entry to be checked against the log.
 type timeHint struct{ offset, ts int64 }
 
 // searchRun inspects the batches from w on until the search is done.

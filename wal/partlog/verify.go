@@ -11,7 +11,7 @@ import (
 // Range is a run of offsets, [From, To).
 type Range struct{ From, To int64 }
 
-// Verified is what a look at all files of a partition found.
+// Verified is the result of verifying all files of a partition.
 type Verified struct {
 	Bytes int64 // read
 	// Bad are the runs of offsets that cannot be served from the files, in
@@ -19,17 +19,17 @@ type Verified struct {
 	Bad []Range
 	// Damage is the first reason for Bad, nil if there is none.
 	Damage *CorruptionError
-	// Indexes is how many segments had an index that did not fit and was made
-	// anew; an index is a hint, so that is no damage.
+	// Indexes is the number of segments whose index did not match and was rebuilt. An index is a
+	// hint, so that is not corruption.
 	Indexes int
 }
 
-// Verify reads everything that files hold of the partition from its log start
-// on, and checks it like a read does: order, leader epochs, CRC-32C, no hole.
-// Indexes of sealed segments are compared with their log. It pauses as pace
-// says, nil for Options.Pace. Damage is reported as Options.OnDamage says and
-// is no error; what the disk does not give is damaged. The errors are [ErrDropped],
-// [ErrClosed], ctx's, and those of the file system. Any goroutine.
+// Verify reads all of the partition's data in files from the log start on, and checks it as a read
+// does: order, leader epochs, CRC-32C and no holes. It compares the indexes of sealed segments with
+// their logs. It is throttled by pace, or by Options.Pace if that is nil. Corruption, which
+// includes unreadable data, is reported to Options.OnDamage and is not an error. The errors are
+// [ErrDropped], [ErrClosed], and those of ctx and the file system. It may be called from any
+// goroutine.
 func (l *Log) Verify(ctx context.Context, pace func(ctx context.Context, bytes int) error) (Verified, error) {
 	p := verifyPass{pass: cleanPass{ctx: ctx, s: l.store, l: l, emptied: l.emptied.Load(), opts: Cleaning{Pace: pace}}}
 	end := l.View().fileEnd
@@ -42,9 +42,9 @@ func (l *Log) Verify(ctx context.Context, pace func(ctx context.Context, bytes i
 		next, err := p.piece(v, pos)
 		switch {
 		case p.pass.emptied != l.emptied.Load():
-			return Verified{}, ctx.Err() // another replica's state has taken the log's place
+			return Verified{}, ctx.Err() // a snapshot has replaced the log
 		case errors.Is(err, fs.ErrNotExist) && l.View().files != v.files:
-			continue // the file may have gone with a checkpoint or a compaction
+			continue // a checkpoint or compaction may have removed the file
 		case errors.Is(err, ErrOffsetOutOfRange):
 			continue // the log start has passed it meanwhile
 		case errors.Is(err, fs.ErrNotExist):
@@ -134,7 +134,7 @@ func (p *verifyPass) segment(seg segment) error {
 // indexCheck compares the entries of a segment's index files with its batches.
 type indexCheck struct {
 	base    int64
-	offsets []offsetEntry // that are due
+	offsets []offsetEntry // not confirmed yet
 	times   []timeEntry
 	// unreadable: reading the files failed. empty: they hold no offset entry.
 	unreadable, empty bool
@@ -153,7 +153,7 @@ func (p *verifyPass) indexCheck(seg *segment) (*indexCheck, error) {
 	}, err
 }
 
-// add takes the entries that the batch at pos confirms.
+// add consumes the entries that the batch at pos confirms.
 func (c *indexCheck) add(b batch.Batch, pos int64) {
 	rel := b.LastOffset() - c.base
 	if len(c.offsets) > 0 && int64(c.offsets[0].rel) == rel && int64(c.offsets[0].pos) == pos {
@@ -205,8 +205,8 @@ func (p *verifyPass) replaceIndex(seg segment, x *segIndex) error {
 	return err
 }
 
-// bad notes what cannot be served at pos and returns the offset behind it. A
-// bad extent takes those before it along: segments come before the chain.
+// bad records the unservable range at pos and returns the offset after it. The range of a bad
+// extent includes the extents before it, because segments precede the chain.
 func (p *verifyPass) bad(v *View, pos int64, damage *CorruptionError) int64 {
 	if p.out.Damage == nil {
 		p.out.Damage = damage
@@ -224,7 +224,7 @@ func (p *verifyPass) bad(v *View, pos int64, damage *CorruptionError) int64 {
 	return r.To
 }
 
-// badAt returns the run of offsets that is bad because what should hold pos is.
+// badAt returns the range of offsets to replace if the data at pos is bad.
 func (f *layout) badAt(pos, fileEnd int64) Range {
 	if len(f.spill) > 0 && pos >= f.spill[0].base {
 		for i := range f.spill {

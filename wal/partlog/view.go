@@ -1,11 +1,10 @@
 package partlog
 
-// View is what a partition's log was at one moment. It is immutable: all
-// methods are goroutine-safe and take no lock, except that the first read of
-// a partition's files after open looks at its directory.
+// View is an immutable snapshot of a partition's log. All methods are goroutine-safe and take no
+// lock, except that the first read of a partition's files after open loads its directory.
 type View struct {
 	log   *Log
-	files *layout // nil: not looked at yet, and nothing in spill files
+	files *layout // nil: not loaded yet, and nothing in spill files
 	// tail holds the last batches. It may begin below fileEnd, never above.
 	tail     []tailEntry
 	logStart int64
@@ -32,13 +31,12 @@ func (v *View) HighWatermark() int64 { return v.end }
 // to no open transaction.
 func (v *View) LastStable() int64 { return v.stable }
 
-// KnownBytes returns how many bytes of batches the view shows, without those in
-// segments that nobody has looked at since the store was opened. It reads no
-// file.
+// KnownBytes returns the size of the view's batches, excluding segments that have not been loaded
+// since the store was opened. It reads no file.
 func (v *View) KnownBytes() int64 { return v.BytesFrom(v.logStart) }
 
-// BytesFrom is like KnownBytes for the batches from an offset on. Of a file's
-// part in which the offset lies, its share is estimated.
+// BytesFrom is like KnownBytes, for the batches from an offset on. The share of the segment or
+// extent that contains the offset is estimated.
 func (v *View) BytesFrom(offset int64) int64 {
 	n := v.dirtyBytes(v.end)
 	if offset > v.fileEnd {
@@ -85,7 +83,7 @@ func (v *View) CleanEnd() (end int64) {
 // one that holds the log start offset on. The caller must not change them.
 func (v *View) Epochs() []EpochStart { return v.epochs }
 
-// Dropped tells if the partition was dropped.
+// Dropped reports whether the partition was dropped.
 func (v *View) Dropped() bool { return v.dropped }
 
 // dirtyBytes returns the bytes of the batches in [fileEnd, to).
@@ -101,7 +99,7 @@ func (v *View) dirtyBytes(to int64) int64 {
 	return tailBytes(v.tail[from:max(from, n)])
 }
 
-// filesLoaded tells if the partition's directory was looked at since open.
+// filesLoaded reports whether the partition's directory has been loaded since open.
 func (v *View) filesLoaded() bool { return v.files != nil && v.files.loaded }
 
 // spillChain returns the extents that follow the segments.

@@ -8,16 +8,15 @@ import (
 	"chronik/wal/vfs"
 )
 
-// walker walks the batches of a file by their headers, from pos up to limit,
-// reading through a window. It checks that each batch follows the one before
-// it, without a gap unless the segment was compacted, but neither CRC nor
-// records.
+// walker iterates over the batch headers of a file from pos to limit, reading through a window. It
+// checks that each batch follows the previous one, without a gap unless the segment was compacted.
+// It checks neither the CRC nor the records.
 type walker struct {
 	f     vfs.File
 	path  string
 	pos   int64 // position of the next batch
 	limit int64 // position after the last one
-	next  int64 // base offset due at pos; anyOffset: not known
+	next  int64 // expected base offset at pos; anyOffset if unknown
 	end   int64 // offset after the last batch
 	gaps  bool  // offsets may be missing between batches and before end
 
@@ -29,16 +28,15 @@ type walker struct {
 // anyOffset stands for a base offset that is not known.
 const anyOffset = -1
 
-// walker returns a walker over a segment that does not know the first offset
-// due.
+// walker returns a walker over a segment, with no expected first offset.
 func (seg *segment) walker(e *cachedFile) walker {
 	return walker{f: e.f, path: e.path, limit: seg.size, next: anyOffset, end: seg.end, gaps: seg.gaps()}
 }
 
-// done tells if there is no further batch.
+// done reports whether there is no further batch.
 func (w *walker) done() bool { return w.pos >= w.limit }
 
-// holds tells if the window holds the n bytes at pos.
+// holds reports whether the window holds the n bytes at pos.
 func (w *walker) holds(n int) bool {
 	at := w.pos - w.winPos
 	return at >= 0 && at+int64(n) <= int64(len(w.win))
@@ -55,8 +53,7 @@ func (w *walker) fill() error {
 	return nil
 }
 
-// header returns the next batch's header, checked; the records need not be
-// there.
+// header returns the next batch's validated header. The records need not be in the window.
 func (w *walker) header() (batch.Batch, error) {
 	if w.limit-w.pos < batch.HeaderSize {
 		return nil, w.corrupt(errMissing)
@@ -80,7 +77,7 @@ func (w *walker) header() (batch.Batch, error) {
 	return h, nil
 }
 
-// skip moves behind the batch with header h.
+// skip moves past the batch with header h.
 func (w *walker) skip(h batch.Batch) {
 	w.next = h.LastOffset() + 1
 	w.pos += int64(h.Size())
@@ -106,7 +103,7 @@ func (w *walker) corrupt(reason error) *CorruptionError {
 	return &CorruptionError{Path: w.path, Offset: w.pos, Err: reason}
 }
 
-// readFull fills b from pos. A file that ends too early is damaged.
+// readFull fills b from pos. A file that ends too early is corrupt.
 func readFull(f vfs.File, path string, b []byte, pos int64) error {
 	n, err := f.ReadAt(b, pos)
 	switch {
@@ -124,8 +121,8 @@ func isCorruption(err error) *CorruptionError {
 	return c
 }
 
-// unlessDamage returns err, but nil if it only says that an index or the log
-// is damaged: for those who note that elsewhere and go on.
+// unlessDamage returns nil if err only reports a corrupt index or log, and otherwise err. It is for
+// callers that record corruption elsewhere and continue.
 func unlessDamage(err error) error {
 	if isCorruption(err) == nil && !errors.Is(err, errIndexMismatch) {
 		return err

@@ -14,28 +14,27 @@ import (
 )
 
 const (
-	// bypassAlign is what O_DIRECT wants of offsets, lengths and addresses: at
-	// least a block of the device. 4 KiB suits all but exotic ones, and one
-	// that refuses it is written through the cache.
+	// bypassAlign is the alignment of offsets, lengths and addresses for O_DIRECT: at least one
+	// device block. 4 KiB suits all but exotic devices; one that rejects it is written through the
+	// page cache.
 	bypassAlign = 4 << 10
-	// bypassBytesMin is the shortest read that goes past the cache, and the shortest
-	// aligned part of a write that does not consist of whole blocks: its ends go through
-	// the cache, and cost the next sync a wait for the device of their own.
+	// bypassBytesMin is the smallest direct read, and the smallest aligned part of a partly direct
+	// write. The unaligned ends of such a write go through the page cache and cost the next sync an
+	// additional device wait.
 	bypassBytesMin = 64 << 10
-	// stageBytes is the size of the aligned buffers that such writes go
-	// through: one huge page, so that a write is one range of memory for the
-	// device. In pages of 4 KiB it is hundreds, which takes a virtual disk as
-	// long again as the data.
+	// stageBytes is the size of the aligned staging buffers for direct writes: one huge page, so
+	// that the device sees one memory range per write. With 4 KiB pages it sees hundreds, which
+	// doubles the time on a virtual disk.
 	stageBytes = 2 << 20
-	// stagesMax is how many of them one call writes. A thread that waits for the
-	// disk more often waits as often for a processor, too.
+	// stagesMax is the number of staging buffers per system call. Each additional wait for the disk
+	// is followed by a wait for a CPU.
 	stagesMax = 4
 )
 
 // bypass is a second descriptor of a file, opened with O_DIRECT at the first
-// write or read that uses it. A flag on the first descriptor would concern all.
+// write or read that uses it. A flag on the first descriptor would affect all I/O.
 //
-// A write of whole blocks goes past the cache. Others are split:
+// A write of whole blocks bypasses the page cache. Others are split:
 //
 //	off                                                      off+len
 //	 | head: cached | middle: whole blocks, O_DIRECT | rest: cached |
@@ -66,10 +65,10 @@ func (b *bypass) close() error {
 	return err
 }
 
-// giveUp makes all further writes go through the cache.
+// giveUp makes all further writes go through the page cache.
 func (b *bypass) giveUp() { b.wanted.Store(false) }
 
-// openBypass returns the second descriptor, or nil if there can be none.
+// openBypass returns the O_DIRECT descriptor, or nil if it is unavailable.
 func (f *osFile) openBypass() syscall.RawConn {
 	b := &f.bypass
 	b.mu.Lock()
@@ -77,7 +76,7 @@ func (f *osFile) openBypass() syscall.RawConn {
 	if b.f != nil || !b.wanted.Load() {
 		return b.raw
 	}
-	// By number, because the name may have changed since.
+	// Open by descriptor number, because the file may have been renamed.
 	err := f.control("open", func(fd int) (err error) {
 		if b.kind == nil {
 			k := kindOfFile(fd)
@@ -103,14 +102,14 @@ func (f *osFile) openBypass() syscall.RawConn {
 	return b.raw
 }
 
-// stage is a buffer of stageBytes that begins at a multiple of that. It is
-// mapped, not allocated, because Go's heap is not made of huge pages.
+// stage is a buffer of stageBytes, aligned to that size. It is mapped rather than allocated,
+// because Go's heap does not use huge pages.
 type stage struct{ buf []byte }
 
-// stages holds idle buffers. A buffer is unmapped when the pool forgets it.
+// stages holds idle buffers. A buffer is unmapped when the pool drops it.
 var stages = sync.Pool{New: func() any { return newStage() }}
 
-// newStage returns nil if the system gives no memory.
+// newStage returns nil if mmap fails.
 func newStage() *stage {
 	mapped, err := unix.Mmap(-1, 0, 2*stageBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
 	if err != nil {
@@ -118,7 +117,7 @@ func newStage() *stage {
 	}
 	skip := int(-uintptr(unsafe.Pointer(&mapped[0])) % stageBytes)
 	s := &stage{buf: mapped[skip : skip+stageBytes : skip+stageBytes]}
-	_ = unix.Madvise(s.buf, unix.MADV_HUGEPAGE) // without huge pages it is slower, nothing else
+	_ = unix.Madvise(s.buf, unix.MADV_HUGEPAGE) // only a performance hint
 	runtime.AddCleanup(s, func(m []byte) { _ = unix.Munmap(m) }, mapped)
 	return s
 }
@@ -163,8 +162,8 @@ func (s *staging) release() {
 	stagings.Put(s)
 }
 
-// writeBypassing writes whole blocks, or a large vector. It is not done, and has written
-// nothing, if the write does not qualify.
+// writeBypassing writes whole blocks, or a large vector, with direct I/O. If the write does not
+// qualify, done is false and nothing is written.
 func (f *osFile) writeBypassing(bufs [][]byte, off int64) (n int, err error, done bool) {
 	if !f.bypass.wanted.Load() {
 		return 0, nil, false
@@ -200,8 +199,8 @@ func (f *osFile) writeBypassing(bufs [][]byte, off int64) (n int, err error, don
 	return n + m, err, true
 }
 
-// writeDirect writes aligned parts. What the descriptor refuses or leaves over goes
-// through the cache.
+// writeDirect writes aligned parts. Anything that the descriptor rejects or leaves unwritten goes
+// through the page cache.
 func (f *osFile) writeDirect(raw syscall.RawConn, parts [][]byte, off int64) (n int, err error) {
 	err = f.controlBy(raw, "pwritev", func(fd int) (err error) {
 		n, err = unix.Pwritev(fd, parts, off)
@@ -228,10 +227,10 @@ func totalLen(bufs [][]byte) (n int64) {
 	return n
 }
 
-// writeSynced has one call write whole blocks, which fit into one buffer, and make them
-// durable (RWF_DSYNC). That concerns only what the call writes, so nothing else may wait
-// for a Sync. It is not done if this, the system or the file system does not allow it; then
-// the blocks have to be written again.
+// writeSynced writes whole blocks that fit into one staging buffer and makes them durable, in one
+// call (RWF_DSYNC). That syncs only the written range, so no earlier write may be unsynced. done is
+// false if that condition fails or the kernel or file system lacks support; the caller must then
+// write the blocks again.
 func (f *osFile) writeSynced(bufs [][]byte, off int64) (done bool, err error) {
 	size := totalLen(bufs)
 	if f.written.Load() != f.synced.Load() || !f.bypass.wanted.Load() || size > stageBytes || (off|size)&(bypassAlign-1) != 0 {
@@ -293,9 +292,8 @@ func (c *cursor) advance(n int) {
 	}
 }
 
-// ReadAt reads past the cache if that was asked for and the file is open for reading
-// only. b has to begin at a block, and the device to fill b's capacity up to the end of
-// one.
+// ReadAt uses direct I/O if it was requested and the file is read-only. b must be block-aligned and
+// have capacity up to the end of its last block, which the device fills.
 func (f *osFile) ReadAt(b []byte, off int64) (int, error) {
 	whole := (len(b) + bypassAlign - 1) &^ (bypassAlign - 1)
 	if f.readOnly && f.bypass.wanted.Load() && len(b) >= bypassBytesMin && cap(b) >= whole &&
@@ -305,8 +303,8 @@ func (f *osFile) ReadAt(b []byte, off int64) (int, error) {
 	return f.File.ReadAt(b, off)
 }
 
-// readDirect returns how much it has read. What is missing, for whatever reason, is
-// left to a read through the cache.
+// readDirect returns the number of bytes read. After a short read, for any reason, the caller falls
+// back to the page cache.
 func (f *osFile) readDirect(b []byte, off int64) (n int) {
 	raw := f.openBypass()
 	if raw == nil {

@@ -11,27 +11,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A file system frees the blocks of a removed file in one transaction of its
-// journal, and may tell the disk to discard them. Every fsync waits for that:
-// on ext4 with discard, 8 GiB kept fsyncs of 1 ms waiting for up to 460 ms
-// each, for five seconds. So a large file loses its name at once and its blocks
-// in steps, as RocksDB's delete scheduler does it. Who ends before has the
-// kernel free the rest.
+// A file system frees the blocks of a removed file in one journal transaction, and may discard them
+// on the device. Every fsync waits for that: on ext4 with discard, removing 8 GiB delayed 1 ms
+// fsyncs by up to 460 ms each, for five seconds. A large file is therefore unlinked immediately and
+// truncated in steps, as in RocksDB's delete scheduler. If the process exits first, the kernel
+// frees the rest.
 const (
-	// deleteAtOnce is the size of files that are not worth it.
+	// deleteAtOnce is the size up to which files are simply removed.
 	deleteAtOnce = 64 << 10
 	deleteStep   = 8 << 20
 	// deletePause follows each step. Fsyncs then take a few milliseconds more.
 	deletePause = 25 * time.Millisecond
-	// deleteWithin is how long what waits may take: pauses get shorter with more.
+	// deleteWithin is the target time for the whole backlog: pauses shrink as it grows.
 	deleteWithin = time.Minute
-	// deleteTries is how often a file is looked at that somebody still reads, with a
-	// pause after each look at all that wait. After that the reader's Close frees it.
+	// deleteTries is the number of attempts on a file that is still open elsewhere, with a pause
+	// after each pass over the queue. After that, the reader's Close frees it.
 	deleteTries = 100
 )
 
-// deleteFiles is how many files may wait: a sixteenth of the descriptors that the
-// process may have. Go has raised the soft limit to the hard one when it began.
+// deleteFiles is the maximum queue length: one sixteenth of the process's descriptor limit. Go
+// raises the soft limit to the hard limit at startup.
 var deleteFiles = sync.OnceValue(func() int {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
@@ -40,8 +39,8 @@ var deleteFiles = sync.OnceValue(func() int {
 	return int(min(limit.Cur, 1<<20) / 16)
 })
 
-// deleter frees the blocks of removed files, one file at a time. Its goroutine
-// lives as long as there are any.
+// deleter frees the blocks of removed files, one file at a time. Its goroutine runs while the queue
+// is not empty.
 type deleter struct {
 	pause func(time.Duration)
 	bytes atomic.Int64 // of files
@@ -56,7 +55,7 @@ type deletedFile struct {
 	tries int
 }
 
-// deleting serves the process: its disks do not know which part of it removes.
+// deleting is process-wide, because all removals compete for the same disks.
 var deleting = &deleter{pause: time.Sleep}
 
 func remove(name string) error { return deleting.remove(name) }
@@ -67,7 +66,7 @@ func removeAll(name string) error { return deleting.removeAll(name) }
 func (d *deleter) remove(name string) error {
 	info, err := os.Lstat(name)
 	if err != nil || !info.Mode().IsRegular() || info.Size() <= deleteAtOnce || linksOf(info) > 1 {
-		return os.Remove(name) // frees nothing much
+		return os.Remove(name) // frees few blocks or none
 	}
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
@@ -82,7 +81,7 @@ func (d *deleter) remove(name string) error {
 		return err
 	}
 	if !d.add(&deletedFile{f: f, size: info.Size()}) {
-		f.Close() // frees it at once, which may take a while
+		f.Close() // frees all blocks now, which may take a while
 	}
 	return nil
 }
@@ -98,7 +97,7 @@ func (d *deleter) removeAll(name string) error {
 	return os.RemoveAll(name)
 }
 
-// add reports false if too many files wait.
+// add queues a file. It returns false if the queue is full.
 func (d *deleter) add(file *deletedFile) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -148,8 +147,7 @@ func (d *deleter) waiting() int {
 	return len(d.files)
 }
 
-// next puts the file that was looked at last behind the others, or closes it if
-// it is done, and returns the first one.
+// next requeues the last file, or closes it if it is done, and returns the head of the queue.
 func (d *deleter) next(last *deletedFile) *deletedFile {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -168,7 +166,7 @@ func (d *deleter) next(last *deletedFile) *deletedFile {
 	return d.files[0]
 }
 
-// pauseNow returns how long the disk may rest: not at all when it is nearly full.
+// pauseNow returns the pause before the next step, which is 0 if the disk is nearly full.
 func (d *deleter) pauseNow(f *os.File) time.Duration {
 	var st unix.Statfs_t
 	if err := unix.Fstatfs(int(f.Fd()), &st); err != nil || st.Bavail < st.Blocks/10 {
@@ -177,8 +175,8 @@ func (d *deleter) pauseNow(f *os.File) time.Duration {
 	return min(deletePause, deleteWithin/time.Duration(d.bytes.Load()/deleteStep+1))
 }
 
-// unused tells if nobody else can see the file any more: it has no second name, and
-// the kernel grants a lease for writing only to who alone has it open.
+// unused reports whether nothing else can access the file: it has no links, and the kernel grants a
+// write lease only to the sole holder of an open descriptor.
 func (file *deletedFile) unused() bool {
 	var st unix.Stat_t
 	fd := int(file.f.Fd())

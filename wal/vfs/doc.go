@@ -1,18 +1,15 @@
-// Package vfs is the file system port of the storage layer.
+// Package vfs is the file system abstraction of the storage layer.
 //
-// [FS] and [File] are what storage code may use; nothing above the operating
-// system implementation touches package os. Three implementations exist:
+// Storage code uses only [FS] and [File], never package os. There are three implementations:
 //
-//   - [OS]: the operating system's files;
-//   - [Mem]: a memory file system that forgets whatever was not synced when
-//     it crashes, including names whose directory was not synced;
-//   - [Fault]: a wrapper that counts operations, stops at any of them as if
-//     the machine died there, and injects errors, torn writes, hangs and
-//     damage by rules.
+//   - [OS] uses the operating system's files.
+//   - [Mem] is an in-memory file system. On a simulated crash it loses everything that was not
+//     synced, including names whose directory was not synced.
+//   - [Fault] wraps another FS. It counts operations, can simulate a crash at any of them, and
+//     injects errors, torn writes, hangs and corruption according to rules.
 //
-// A crash test runs its workload on a Fault around a Mem with
-// [Fault.CrashAt] 1, 2, 3, ..., stops its goroutines with [Fault.Crash], calls
-// [Mem.Crash], [Mem.CrashTorn] or [Mem.Kill], opens the Mem again and checks
-// what it finds. One conformance test defines
-// the behaviour that all implementations share.
+// A crash test runs its workload on a Fault around a Mem with [Fault.CrashAt] set to 1, 2, 3 and so
+// on. It stops its goroutines with [Fault.Crash], calls [Mem.Crash], [Mem.CrashTorn] or [Mem.Kill],
+// reopens the Mem and checks the contents. One conformance test defines the behavior that all
+// implementations share.
 package vfs

@@ -45,16 +45,15 @@ var opNames = map[Op]string{
 	OpPreallocate: "fallocate", OpSync: "sync", OpClose: "close",
 }
 
-// Rule describes a fault: which operations it hits and what happens to them.
-// What it does is the combination of its fields, in this order: wait for
-// Hang, call Sleep, then write a part (Torn) or lose data (DropDirty), then
-// return Err. A rule without Err lets the operation run after the wait.
+// Rule describes a fault: which operations it matches and what happens to them. Its fields take
+// effect in this order: wait for Hang, call Sleep, write a part (Torn) or lose data (DropDirty),
+// return Err. Without Err, the operation runs after the wait.
 type Rule struct {
 	Ops         Op            // kinds of operations; 0 means all
 	Dir         string        // only what lies below this directory; empty means everything
 	Path        string        // path.Match pattern for the whole path or the base name; empty means all. A rename matches by either name
 	Nth         int           // fires from the nth match on, counted from 1; 0 means 1
-	Times       int           // how often it fires; 0 means for ever
+	Times       int           // how often it fires; 0 means no limit
 	Probability float64       // chance of each firing, drawn by the seed; 0 means always
 	Hang        chan struct{} // the operation waits until this is closed
 	Sleep       func()        // called before the operation, to make it slow
@@ -65,7 +64,7 @@ type Rule struct {
 	NoSpace     bool          // OpDiskUsage: nothing may be written any more
 }
 
-// Injected is a rule in force.
+// Injected is an active rule.
 type Injected struct {
 	fault *Fault
 	rule  Rule
@@ -76,9 +75,8 @@ type Injected struct {
 	first   chan struct{}
 }
 
-// Fault is a file system that breaks on purpose. It passes operations on to
-// the inner file system, counts them, and lets rules change what they do.
-// All methods are goroutine-safe.
+// Fault is a file system for fault injection. It forwards operations to the inner file system,
+// counts them and lets rules change their behavior. All methods are goroutine-safe.
 type Fault struct {
 	inner FS
 
@@ -110,8 +108,7 @@ func (f *Fault) Reseed(seed uint64) {
 	f.rng = rand.New(rand.NewPCG(seed, 1))
 }
 
-// Inject puts a rule in force, behind those already there: the first rule
-// that fires decides.
+// Inject activates a rule after the existing ones. The first rule that fires applies.
 func (f *Fault) Inject(rule Rule) *Injected {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -120,7 +117,7 @@ func (f *Fault) Inject(rule Rule) *Injected {
 	return injected
 }
 
-// Remove ends the rule. Operations that hang in it go on hanging.
+// Remove deactivates the rule. Operations that already hang in it keep hanging.
 func (i *Injected) Remove() {
 	i.fault.mu.Lock()
 	defer i.fault.mu.Unlock()
@@ -143,10 +140,10 @@ func (i *Injected) Fired() int {
 // operation hangs or sleeps.
 func (i *Injected) Reached() <-chan struct{} { return i.first }
 
-// CrashAt makes the kth mutating operation from now (counted from 1), and
-// everything after it, return [ErrCrashed] without any effect. A crash test
-// runs its workload with k = 1, 2, ... until it comes through, crashes the
-// Mem below each time and opens it without the Fault. 0 means never.
+// CrashAt makes the kth mutating operation from now (counted from 1), and all later operations,
+// return [ErrCrashed] without any effect. 0 means never. A crash test runs its workload with k = 1,
+// 2, ... until it completes; each time, it crashes the underlying Mem and opens it without the
+// Fault.
 func (f *Fault) CrashAt(k int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -157,10 +154,9 @@ func (f *Fault) CrashAt(k int) {
 	f.crashed = false
 }
 
-// Crash makes everything from now on return [ErrCrashed], also what hangs at
-// the moment, and returns when no operation is left in the inner file system.
-// A test whose subject has goroutines of its own calls it before Mem.Crash,
-// so that none of them touches the disk after the crash.
+// Crash makes all operations return [ErrCrashed] from now on, including those that currently hang,
+// and returns when none is left in the inner file system. A test whose subject has its own
+// goroutines calls it before Mem.Crash, so that none of them touches the disk after the crash.
 func (f *Fault) Crash() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -170,7 +166,7 @@ func (f *Fault) Crash() {
 	}
 }
 
-// Crashed tells if the crash point was reached.
+// Crashed reports whether the crash point was reached.
 func (f *Fault) Crashed() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -203,7 +199,7 @@ func (f *Fault) do(op Op, call func() error, paths ...string) error {
 	return call()
 }
 
-// wait lets others go on while a rule holds an operation up. Sleep may panic.
+// wait releases the lock while a rule delays an operation. Sleep may panic.
 func (f *Fault) wait(rule *Rule) {
 	f.mu.Unlock()
 	defer f.mu.Lock()
@@ -215,9 +211,8 @@ func (f *Fault) wait(rule *Rule) {
 	}
 }
 
-// before counts an operation and does what comes before it. The verdict says
-// what to do with the operation itself. Unless it is dead, the caller must
-// call after.
+// before counts an operation, applies crashes and delays, and returns the verdict for the operation
+// itself. Unless the verdict is dead, the caller must call after.
 func (f *Fault) before(op Op, paths ...string) verdict {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -286,7 +281,7 @@ func (f *Fault) match(op Op, paths []string) Rule {
 	return Rule{}
 }
 
-// matchPaths tells if one of paths matches. A malformed pattern matches
+// matchPaths reports whether one of paths matches. A malformed pattern matches
 // nothing.
 func matchPaths(pattern string, paths []string) bool {
 	if pattern == "" {
@@ -303,7 +298,7 @@ func matchPaths(pattern string, paths []string) bool {
 	return false
 }
 
-// matchDir tells if one of paths is dir or lies below it.
+// matchDir reports whether one of paths is dir or lies below it.
 func matchDir(dir string, paths []string) bool {
 	if dir == "" {
 		return true

@@ -1,6 +1,6 @@
 package vfs
 
-// faultFile passes on to inner what its file system's rules let through.
+// faultFile forwards operations to inner, subject to its file system's rules.
 type faultFile struct {
 	fs    *Fault
 	inner File
@@ -8,7 +8,7 @@ type faultFile struct {
 
 func (f *faultFile) Name() string { return f.inner.Name() }
 
-// bypassCache passes the hint on: what is broken on purpose is the same disk.
+// bypassCache forwards the hint, so that faults are injected on the same I/O path.
 func (f *faultFile) bypassCache() { BypassCache(f.inner) }
 
 func (f *faultFile) writeBehind(off, n int64) { WriteBehind(f.inner, off, n) }
@@ -61,8 +61,7 @@ func (f *faultFile) write(bufs [][]byte, off int64, whole func() (int, error)) (
 	return 0, v.err
 }
 
-// prefix writes a random part of the beginning of bufs, never all of it, and
-// returns its length.
+// prefix writes a random proper prefix of bufs and returns its length.
 func (f *faultFile) prefix(bufs [][]byte, off int64) int {
 	total := 0
 	for _, b := range bufs {

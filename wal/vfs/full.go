@@ -5,9 +5,8 @@ import (
 	"syscall"
 )
 
-// IsFull tells if an operation was refused because there is no room for it: on the
-// disk, in its tables, or in a quota. What was written before is as it was, and the
-// same operation succeeds once there is room again.
+// IsFull reports whether an operation failed because disk space, inodes or a quota are exhausted.
+// Earlier writes are unaffected, and the same operation succeeds once space is available.
 func IsFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }

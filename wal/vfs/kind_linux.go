@@ -6,14 +6,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// kind is what a file system is known to do. Of one that is not listed nothing is: it gets
-// ordinary writes, fdatasync after them, and files that are removed at once. Those behind a
-// network or a program (NFS, SMB, 9p, FUSE) belong there. They may ignore RWF_DSYNC without
-// an error, sync only what one descriptor has written, and hide a removed file that is
-// still open under another name, so that its directory cannot be removed.
+// kind describes the known behavior of a file system. An unlisted one gets ordinary writes followed
+// by fdatasync, and immediate file removal. That includes network and user-space file systems (NFS,
+// SMB, 9p, FUSE). They may silently ignore RWF_DSYNC, sync only what one descriptor has written,
+// and rename a removed file that is still open, so that its directory cannot be removed.
 type kind struct {
 	name        string
-	local       bool // descriptors of one file share what they see, and O_DIRECT is one of them
+	local       bool // all descriptors of a file are coherent, including O_DIRECT ones
 	dsync       bool // RWF_DSYNC makes a write as durable as fdatasync does
 	copyOnWrite bool // see [DiskUsage]
 }
@@ -28,12 +27,12 @@ var kinds = map[int64]kind{
 	unix.TMPFS_MAGIC:       {name: "tmpfs", local: true, dsync: true},
 	unix.BTRFS_SUPER_MAGIC: {name: "btrfs", local: true, dsync: true, copyOnWrite: true},
 	zfsMagic:               {name: "zfs", local: true, copyOnWrite: true},
-	// What lies below it may be any other one.
+	// The underlying file system may be of any kind.
 	unix.OVERLAYFS_SUPER_MAGIC: {name: "overlay", local: true},
 }
 
 func kindOf(st *unix.Statfs_t) kind {
-	magic := int64(uint32(st.Type)) // the type of the field differs between processors
+	magic := int64(uint32(st.Type)) // the field's type differs between architectures
 	if k, ok := kinds[magic]; ok {
 		return k
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // ErrCrashed is returned by everything that was opened before a crash, and
-// by a [Fault] file system behind its crash point.
+// by a [Fault] file system after its crash point.
 var ErrCrashed = errors.New("vfs: the machine crashed")
 
 // Mem is a file system in memory that remembers what is durable, for crash
@@ -42,8 +42,8 @@ type Mem struct {
 	clock      func() time.Time // see SetClock
 }
 
-// memCapacity is the size of a new disk in bytes. It is more than any test
-// writes, and less than what overflows sums.
+// memCapacity is the size of a new disk in bytes: more than any test writes, and small enough that
+// sums do not overflow.
 const memCapacity = 1 << 40
 
 var _ FS = (*Mem)(nil)
@@ -68,8 +68,8 @@ func (m *Mem) SetCapacity(bytes int64) {
 	m.capacity = bytes
 }
 
-// SetCopyOnWrite makes the disk one on which each write needs free pages for all that it
-// writes, as btrfs and ZFS do. What it replaces is free after that.
+// SetCopyOnWrite makes every write need free pages for all of its data, as on btrfs and ZFS. The
+// replaced pages are freed afterwards.
 func (m *Mem) SetCopyOnWrite(on bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -167,8 +167,8 @@ func (m *Mem) RemoveAll(name string) error {
 	return nil
 }
 
-// removeTree removes names bottom-up, as the system call by system call
-// removal does: a crash may leave any part of it.
+// removeTree removes names bottom-up, one at a time like the real removal, so a crash may leave any
+// part of the tree.
 func (m *Mem) removeTree(dir *memDir, base string) {
 	if sub := dir.current[base].dir; sub != nil {
 		for _, name := range sortedNames(sub.current) {
@@ -385,7 +385,7 @@ func pathError(op, path string, err error) error {
 	return &fs.PathError{Op: op, Path: path, Err: err}
 }
 
-// memLock is the holder of a lock; closing it twice gives up nothing.
+// memLock is a held lock. A second Close releases nothing.
 type memLock struct {
 	fs   *Mem
 	name string
@@ -417,7 +417,7 @@ func (m *Mem) openOrCreate(name string) (File, error) {
 	return f, err
 }
 
-// Close gives the lock up.
+// Close releases the lock.
 func (l *memLock) Close() error {
 	l.fs.mu.Lock()
 	defer l.fs.mu.Unlock()

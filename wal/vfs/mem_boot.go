@@ -5,24 +5,22 @@ import (
 	"sync"
 )
 
-// gate lets operations of a process through that has not crashed.
+// gate admits the operations of a process that has not crashed.
 type gate struct {
 	mu         sync.RWMutex // held for reading during an operation, for writing in a crash
 	generation int
 }
 
-// Boot returns the file system as one process sees it: after a crash or a kill
-// all its operations return [ErrCrashed]. A goroutine of a process that crashed
-// cannot be ended; on Mem itself it would go on to rename and remove files under
-// the next process.
+// Boot returns the file system as one process sees it: after a crash or a kill, all its operations
+// return [ErrCrashed]. The goroutines of a simulated crashed process cannot be stopped; on Mem
+// itself they would keep renaming and removing files under the next process.
 func (m *Mem) Boot() FS {
 	m.life.mu.RLock()
 	defer m.life.mu.RUnlock()
 	return &bootFS{m: m, generation: m.life.generation}
 }
 
-// endLife ends the process of the present Boot; the returned function lets the
-// next one live.
+// endLife invalidates the current Boot. The returned function admits the next process.
 func (m *Mem) endLife() func() {
 	m.life.mu.Lock()
 	m.life.generation++

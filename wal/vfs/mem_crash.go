@@ -6,9 +6,8 @@ import (
 	"slices"
 )
 
-// Crash loses everything that was not synced, gives up all locks and makes
-// every open handle return [ErrCrashed]. The file system is usable at once,
-// as after a restart of the machine.
+// Crash loses everything that was not synced, releases all locks and makes every open handle return
+// [ErrCrashed]. The file system is usable immediately, as after a reboot.
 func (m *Mem) Crash() {
 	defer m.endLife()()
 	m.mu.Lock()
@@ -26,9 +25,8 @@ func (m *Mem) CrashTorn() {
 	m.crash(rand.New(m.src))
 }
 
-// Kill is the death of the process only, as by SIGKILL: handles and locks end
-// as in a crash, but the operating system lives on and loses nothing. What
-// was not synced is still seen, and still not durable.
+// Kill simulates the death of only the process, as by SIGKILL. Handles and locks are lost as in a
+// crash, but no data is: unsynced data stays visible and is still not durable.
 func (m *Mem) Kill() {
 	defer m.endLife()()
 	m.mu.Lock()
@@ -37,8 +35,8 @@ func (m *Mem) Kill() {
 	m.closeAll(m.root, make(map[*memNode]bool))
 }
 
-// endProcess cuts off what the process holds. Space is counted anew by the
-// walk that must follow: files without a name are gone.
+// endProcess invalidates the process's handles and locks. The caller must then walk the tree to
+// recount the used space, because unlinked files are gone.
 func (m *Mem) endProcess() {
 	m.generation++
 	m.locks = make(map[string]*memLock)
@@ -92,10 +90,9 @@ func (m *Mem) restart(node *memNode, rng *rand.Rand, seen map[*memNode]bool) {
 	}
 }
 
-// Clone returns an independent copy of the disk, with what is durable and
-// what is not, and with the same future random choices. Handles and locks
-// stay with the original: the clone is the disk in another machine that was
-// never told of a crash. Content is shared until it is changed.
+// Clone returns an independent copy of the disk, with its durable and unsynced state and the same
+// future random choices. Handles and locks stay with the original; the clone has not crashed.
+// Content is shared until it is changed.
 func (m *Mem) Clone() *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()

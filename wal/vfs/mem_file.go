@@ -17,7 +17,7 @@ type memFile struct {
 
 func (f *memFile) Name() string { return f.name }
 
-// check tells why the handle may not be used. The caller holds fs.mu.
+// check returns an error if the handle may not be used. The caller holds fs.mu.
 func (f *memFile) check(op string, write bool) error {
 	switch {
 	case f.generation != f.fs.generation:
@@ -81,7 +81,7 @@ func (f *memFile) writeAt(b []byte, off int64) (int, error) {
 	return len(b), nil
 }
 
-// needed returns how many free pages a write takes, if only for a moment.
+// needed returns the number of free pages that a write needs, even if only temporarily.
 func (f *memFile) needed(off, n int64) int64 {
 	if f.fs.cow && n > 0 {
 		return (off+n-1)/pageBytes - off/pageBytes + 1
@@ -141,9 +141,8 @@ func (f *memFile) Sync() error {
 	return nil
 }
 
-// dropDirty is what Linux does when fsync fails: the pages count as clean, so
-// a second fsync succeeds without having written them. The content is read
-// until a crash brings the old one back.
+// dropDirty simulates a failed fsync on Linux: the pages are marked clean, so a second fsync
+// succeeds without writing them. Reads return the new content until a crash restores the old.
 func (f *memFile) dropDirty() {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()

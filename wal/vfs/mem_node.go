@@ -5,9 +5,8 @@ import (
 	"slices"
 )
 
-// memNode is a file or directory of [Mem]. It exists twice: as programs see
-// it now, and as it is on the disk; the pending operations lead from the
-// second to the first.
+// memNode is a file or directory of [Mem]. It has a current state, which programs see, and a
+// durable state. The pending operations transform the durable state into the current one.
 type memNode struct {
 	links int // names in the current tree
 	open  int // handles
@@ -118,9 +117,9 @@ func applyDirOp(entries map[string]*memNode, op dirOp) {
 	}
 }
 
-// keepSome makes durable what a disk might have written before it lost
-// power: of a directory a prefix of its operations, of a file nothing, all,
-// a prefix whose last write is torn, or any sectors of any writes.
+// keepSome makes durable what a disk might have written before a power loss. For a directory that
+// is a prefix of its operations. For a file it is nothing, everything, a prefix whose last write is
+// torn, or arbitrary sectors of all writes.
 func (n *memNode) keepSome(rng *rand.Rand) {
 	if n.dir != nil {
 		n.dir.pending = n.dir.pending[:rng.IntN(len(n.dir.pending)+1)]

@@ -7,11 +7,10 @@ import (
 	"slices"
 )
 
-// MkdirAllDurable is MkdirAll that is durable when it returns. It syncs each
-// new name before it creates the next one below, so that a process that dies
-// in between leaves at most the lowest directory without its name synced;
-// that one is synced again here. What exists above was made by this function
-// too, or by an operator.
+// MkdirAllDurable is like MkdirAll, but the directories are durable when it returns. It syncs each
+// new name before creating the next, so a crash leaves at most the deepest directory unsynced, and
+// the next call syncs that one again. The directories above it were created by this function or by
+// an operator.
 func MkdirAllDurable(fsys FS, dir string) error {
 	dir = filepath.Clean(dir)
 	var missing []string // bottom up
@@ -25,12 +24,12 @@ func MkdirAllDurable(fsys FS, dir string) error {
 		}
 		missing = append(missing, dir)
 		if err == nil {
-			break // a file: creating the directory says so
+			break // a regular file: MkdirAll reports the error
 		}
 		dir = filepath.Dir(dir)
 	}
 	if err := syncName(fsys, dir); err != nil && !errors.Is(err, fs.ErrPermission) {
-		return err // without the right to sync it, an operator has made it
+		return err // without permission to sync it, an operator created it
 	}
 	for _, name := range slices.Backward(missing) {
 		if err := fsys.MkdirAll(name); err != nil {
@@ -43,9 +42,9 @@ func MkdirAllDurable(fsys FS, dir string) error {
 	return nil
 }
 
-// syncName makes the name of a directory durable. Who may pass through the one above, but
-// not list it, cannot sync that. Then the directory itself is synced: its name is older, and
-// a file system with a journal writes it first.
+// syncName makes a directory's name durable. A process that may traverse the parent but not list it
+// cannot sync the parent. It then syncs the directory itself: the name is older, so a journaling
+// file system writes it first.
 func syncName(fsys FS, dir string) error {
 	err := fsys.SyncDir(filepath.Dir(dir))
 	if errors.Is(err, fs.ErrPermission) {

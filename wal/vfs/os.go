@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// Permissions of what the operating system implementation creates. The data
-// belongs to the broker's user alone: it holds what users are recognised by.
+// Permissions of created files and directories. Only the broker's user has access, because the data
+// includes credentials.
 const (
 	filePerm = 0o600
 	dirPerm  = 0o700
@@ -39,8 +39,8 @@ func (osFS) Rename(oldname, newname string) error { return os.Rename(oldname, ne
 
 func (osFS) Link(oldname, newname string) error { return link(oldname, newname, linksOf) }
 
-// link takes the new name back if the file still says that it has one name, as on SMB and
-// some file systems in user space: each owner would take it for his alone.
+// link creates a hard link, and removes it again if the link count stays at 1, as on SMB and some
+// FUSE file systems. Each owner would otherwise believe that it has the only link.
 func link(oldname, newname string, count func(os.FileInfo) int) error {
 	if err := os.Link(oldname, newname); err != nil {
 		return err
@@ -86,8 +86,8 @@ func (osFS) SyncDir(dir string) error {
 	return syncDir(d, d.Sync())
 }
 
-// syncDir judges the error of a directory's fsync. Where directories cannot be synced by
-// themselves, as on shares of VirtualBox and read-only images, the whole file system is.
+// syncDir handles the error of a directory's fsync. Where directories cannot be synced, as on
+// VirtualBox shares and read-only images, it syncs the whole file system.
 func syncDir(d *os.File, err error) error {
 	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
 		return syncAll(d)
@@ -126,7 +126,7 @@ type osFile struct {
 	readOnly bool
 	bypass   bypass
 
-	written, synced atomic.Uint64 // writes that have ended, and how many of them a Sync has covered
+	written, synced atomic.Uint64 // completed writes, and how many of them a Sync has covered
 }
 
 func openOS(name string, flag int) (File, error) {
@@ -158,7 +158,7 @@ func (f *osFile) modified() int64 {
 	return info.ModTime().UnixMilli()
 }
 
-// Close closes the file and what was opened beside it.
+// Close closes the file and its direct I/O descriptor.
 func (f *osFile) Close() error { return errors.Join(f.bypass.close(), f.File.Close()) }
 
 func (f *osFile) Sync() error {
@@ -186,7 +186,7 @@ func (f *osFile) Preallocate(size int64) error {
 }
 
 // zeroFill is Preallocate on file systems without fallocate: it writes zeros
-// behind the end of the file. Holes before the end stay holes.
+// after the end of the file. Holes before the end stay holes.
 func (f *osFile) zeroFill(size int64) error {
 	off, err := f.Size()
 	if err != nil {
@@ -209,7 +209,7 @@ func (f *osFile) control(op string, call func(fd int) error) error {
 	return f.controlBy(f.raw, op, call)
 }
 
-// controlBy is control by another descriptor of the file.
+// controlBy is like control, for another descriptor of the file.
 func (f *osFile) controlBy(raw syscall.RawConn, op string, call func(fd int) error) error {
 	var callErr error
 	err := raw.Control(func(fd uintptr) {
@@ -221,7 +221,7 @@ func (f *osFile) controlBy(raw syscall.RawConn, op string, call func(fd int) err
 		}
 	})
 	if err != nil {
-		callErr = fs.ErrClosed // the only reason why Control refuses
+		callErr = fs.ErrClosed // the only reason why Control fails
 	}
 	if callErr != nil {
 		return &fs.PathError{Op: op, Path: f.Name(), Err: callErr}

@@ -7,8 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// WritevAt writes buffer by buffer: there is no pwritev that older systems
-// know.
+// WritevAt writes one buffer at a time, because older systems lack pwritev.
 func (f *osFile) WritevAt(bufs [][]byte, off int64) (int, error) {
 	total := 0
 	for _, b := range bufs {
@@ -21,8 +20,8 @@ func (f *osFile) WritevAt(bufs [][]byte, off int64) (int, error) {
 	return total, nil
 }
 
-// fdatasync asks the drive to empty its cache, which fsync does not do here. Mounts that
-// have no drive, such as those of SMB, refuse that; package os goes on with fsync, too.
+// fdatasync flushes the drive's cache, which fsync does not do on macOS. Mounts without a drive,
+// such as SMB, reject that; like package os, it then falls back to fsync.
 func fdatasync(fd int) error {
 	_, err := unix.FcntlInt(uintptr(fd), unix.F_FULLFSYNC, 0)
 	if errors.Is(err, unix.ENOTSUP) {

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxIovec is Linux' IOV_MAX: more buffers in one call are refused.
+// maxIovec is Linux's IOV_MAX, the most buffers that one call accepts.
 const maxIovec = 1024
 
 // WritevAt hands bufs to pwritev, which package os does not offer.
@@ -33,9 +33,9 @@ func (f *osFile) writeCached(bufs [][]byte, off int64) (int, error) {
 	return writev(bufs, off, f.pwritev, f.File.WriteAt)
 }
 
-// writev writes bufs by calls of vector with at most IOV_MAX buffers. If a
-// call writes less than it was given, the buffer that was cut is finished by
-// single, so that bufs need not be copied to be advanced.
+// writev writes bufs with calls of vector, each with at most IOV_MAX buffers. After a short write,
+// single finishes the partly written buffer, so bufs does not have to be copied in order to advance
+// it.
 func writev(
 	bufs [][]byte, off int64,
 	vector func(bufs [][]byte, off int64) (int, error),
@@ -67,8 +67,7 @@ func writev(
 	return total, nil
 }
 
-// pwritev writes at least one byte, or returns an error, or there was none
-// to write.
+// pwritev writes at least one byte or returns an error, unless bufs is empty.
 func (f *osFile) pwritev(bufs [][]byte, off int64) (n int, err error) {
 	want := 0
 	for _, b := range bufs {
@@ -90,14 +89,13 @@ func (f *osFile) pwritev(bufs [][]byte, off int64) (n int, err error) {
 	return n, nil
 }
 
-// forgetBytes is how far back writeBehind looks for pages that are on the disk by now.
-// The kernel ignores those that are not, so it looks more than once.
+// forgetBytes is how far back writeBehind drops pages that have reached the disk. The kernel skips
+// pages that have not, so successive ranges overlap.
 const forgetBytes = 32 << 20
 
-// writeBehind ignores errors: those of the disk come again with Sync. Pages that are
-// given up soon are used again soon. If they pile up, the kernel has to look for some to
-// free, and a virtual machine may hand them back to its host, which was seen to keep the
-// disk waiting.
+// writeBehind ignores errors: Sync reports disk errors again. Pages that are dropped early are
+// reused early. If they accumulate, the kernel has to reclaim them, and a virtual machine may
+// return them to its host, which has been observed to stall the disk.
 func (f *osFile) writeBehind(off, n int64) {
 	_ = f.control("sync_file_range", func(fd int) error {
 		if back := min(off, forgetBytes); back > 0 {
@@ -120,7 +118,7 @@ func fdatasync(fd int) error { return unix.Fdatasync(fd) }
 // syncAll makes everything durable on the file system that holds an open directory.
 func syncAll(dir *os.File) error { return unix.Syncfs(int(dir.Fd())) }
 
-// fallocate reports false if the file system does not know the call.
+// fallocate returns false if the file system does not support the call.
 func fallocate(fd int, size int64) (bool, error) {
 	err := unix.Fallocate(fd, 0, 0, size)
 	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) {

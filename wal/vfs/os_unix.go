@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// flock takes the whole-file lock that ends with its descriptor. It also
-// excludes other descriptors of the same process, which fcntl locks do not.
+// flock takes a whole-file lock that is released when its descriptor is closed. Unlike fcntl locks,
+// it also excludes other descriptors of the same process.
 func flock(f *os.File) error {
 	err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	switch {
@@ -24,7 +24,7 @@ func flock(f *os.File) error {
 	return err
 }
 
-// linksOf returns how many names a file has.
+// linksOf returns a file's hard link count.
 func linksOf(info os.FileInfo) int {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	if !ok || info.IsDir() {

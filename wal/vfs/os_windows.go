@@ -5,8 +5,8 @@ import (
 	"os"
 )
 
-// No node runs here: what its storage needs of the system is not written. Commands that ask
-// other nodes are built of the same packages.
+// A node cannot run on Windows: the system calls that its storage needs are not implemented. These
+// stubs exist because the client commands are built from the same packages.
 
 // WritevAt implements File.
 func (f *osFile) WritevAt([][]byte, int64) (int, error) { return 0, errors.ErrUnsupported }

@@ -9,10 +9,9 @@ import (
 // of this one, holds the lock.
 var ErrLocked = errors.New("vfs: file is locked")
 
-// FS is the file system port: everything durable goes through it, so that
-// tests can put a disk under the broker that forgets, tears, fills up or
-// hangs. All methods are goroutine-safe. Errors for a missing file satisfy
-// errors.Is(err, fs.ErrNotExist).
+// FS is the file system interface. All durable state goes through it, so that tests can run the
+// broker on a disk that loses data, tears writes, fills up or hangs. All methods are
+// goroutine-safe. Errors for a missing file satisfy errors.Is(err, fs.ErrNotExist).
 type FS interface {
 	// Create creates the named file, or truncates it, for reading and writing.
 	// The new name is durable only after SyncDir of its directory.
@@ -22,18 +21,17 @@ type FS interface {
 	// OpenReadWrite opens an existing file for reading and writing and keeps
 	// its content.
 	OpenReadWrite(name string) (File, error)
-	// Remove removes a file or an empty directory. The name goes at once; the space
-	// of a large file may come back over a minute. Who has the file open can go on
-	// reading it.
+	// Remove removes a file or an empty directory. The name disappears immediately; the space of a
+	// large file may be freed over a minute. Open handles can still read the file.
 	Remove(name string) error
 	// RemoveAll removes a file or a whole directory; a missing one is no error.
 	RemoveAll(name string) error
 	// Rename replaces newname by oldname atomically. It is durable only after
 	// SyncDir of the directories.
 	Rename(oldname, newname string) error
-	// Link gives a file a second name, which must not exist yet. The file lasts until
-	// its last name is removed. The new name is durable only after SyncDir of its
-	// directory. A file system that does not count a file's names gives it none.
+	// Link creates a hard link; newname must not exist. The file persists until its last link is
+	// removed. The new name is durable only after SyncDir of its directory. Link fails on file
+	// systems that do not report link counts.
 	Link(oldname, newname string) error
 	// MkdirAll creates a directory and its missing parents.
 	MkdirAll(dir string) error
@@ -77,20 +75,20 @@ type FileInfo struct {
 	Name  string // base name
 	Size  int64  // bytes
 	IsDir bool
-	Links int // names of the file; 1 for a directory
+	Links int // hard link count; 1 for a directory
 }
 
-// DiskUsage is the space of one disk, in bytes, and what its file system promises less
-// than others do.
+// DiskUsage describes the space of one disk, in bytes, and the ways in which its file system gives
+// weaker guarantees than usual.
 type DiskUsage struct {
-	TotalBytes uint64 // 0: the file system does not know, and AvailBytes means nothing
+	TotalBytes uint64 // 0 if unknown; AvailBytes is then meaningless
 	AvailBytes uint64 // what this process may still write
 
-	FileSystem string // such as "ext4", or its number; empty if nobody knows
-	// Remote tells that a network or another program is between this process and the disk.
-	// What is synced is as durable as that makes it.
+	FileSystem string // such as "ext4", or its magic number; empty if unknown
+	// Remote is set if a network or another program is between this process and the disk. Synced
+	// data is only as durable as that layer makes it.
 	Remote bool
-	// CopyOnWrite tells that a write takes new room, also over old bytes: neither they nor
-	// what Preallocate has reserved keep any.
+	// CopyOnWrite is set if every write allocates new space, even an overwrite. Neither existing
+	// bytes nor Preallocate then reserve space for later writes.
 	CopyOnWrite bool
 }

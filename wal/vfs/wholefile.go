@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 )
 
-// ReadFile returns all of a small file.
+// ReadFile returns the contents of a small file.
 func ReadFile(fsys FS, path string) ([]byte, error) {
 	f, err := fsys.Open(path)
 	if err != nil {
@@ -24,8 +24,8 @@ func ReadFile(fsys FS, path string) ([]byte, error) {
 	return content, nil
 }
 
-// ReplaceFile gives a file another content, durably. After an error or a crash it has the old one
-// or the new one, whole, and a file may be left whose name ends in ".tmp".
+// ReplaceFile atomically and durably replaces a file's contents. After an error or a crash the file
+// has either the old or the new contents, and a file ending in ".tmp" may remain.
 func ReplaceFile(fsys FS, path string, content []byte) error {
 	next := path + ".tmp"
 	f, err := fsys.Create(next)

@@ -1,4 +1,5 @@
-// Package vfs has the file system interface that Dragonboat adapts its own to.
+// Package vfs replaces Pebble's vfs package. It declares the file system interface that
+// Dragonboat's adapter implements.
 package vfs
 
 import (
@@ -22,7 +23,7 @@ type OpenOption interface{ Apply(File) }
 // DiskUsage is in bytes.
 type DiskUsage struct{ AvailBytes, TotalBytes, UsedBytes uint64 }
 
-// FS is a file system; Dragonboat implements it, nobody calls it.
+// FS is a file system; Dragonboat implements it, but it is never called.
 type FS interface {
 	Create(name string) (File, error)
 	Open(name string, opts ...OpenOption) (File, error)

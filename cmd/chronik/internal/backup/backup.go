@@ -209,7 +209,7 @@ func (f *backupFlags) runCheck(cmd *cobra.Command, dir string) error {
 		c, err := store.Load(name)
 		if err != nil {
 			bad = append(bad, name)
-			fmt.Fprintln(cmd.OutOrStdout(), cli.Sentence(err))
+			fmt.Fprintln(cmd.OutOrStdout(), cli.ErrorLine(err))
 			continue
 		}
 		whole := true
@@ -223,7 +223,7 @@ func (f *backupFlags) runCheck(cmd *cobra.Command, dir string) error {
 				seen[file.Path] = err
 				bytes += file.Bytes
 				if err != nil {
-					fmt.Fprintln(cmd.OutOrStdout(), cli.Sentence(err))
+					fmt.Fprintln(cmd.OutOrStdout(), cli.ErrorLine(err))
 				}
 			}
 			whole = whole && err == nil

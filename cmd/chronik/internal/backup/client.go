@@ -84,7 +84,7 @@ func persist(ctx context.Context, try func() error) error {
 		if final || restart || coded && !code.Retriable || time.Since(began) > copyPatience {
 			return err
 		}
-		if err := runtime.Sleep(ctx, cli.ReachPause); err != nil {
+		if err := runtime.Sleep(ctx, cli.RetryPause); err != nil {
 			return err
 		}
 	}

@@ -63,7 +63,7 @@ func (c *copier) run(ctx context.Context) (err error) {
 		if _, restart := errors.AsType[*restartError](err); !restart || attempt == copyAttempts {
 			break
 		}
-		if err = runtime.Sleep(ctx, cli.ReachPause); err == nil {
+		if err = runtime.Sleep(ctx, cli.RetryPause); err == nil {
 			err = c.findTopics(ctx)
 		}
 		if err != nil {

@@ -98,7 +98,7 @@ type cutter struct {
 func newCutter(source cutSource, notes io.Writer) *cutter {
 	return &cutter{
 		source: source, notes: notes, known: make(map[int64]string),
-		quiet: quietPatience, unlisted: unlistedPatience, markers: copyPatience, poll: cli.ReachPause,
+		quiet: quietPatience, unlisted: unlistedPatience, markers: copyPatience, poll: cli.RetryPause,
 	}
 }
 

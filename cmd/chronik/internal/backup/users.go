@@ -25,7 +25,7 @@ import (
 func (p *Partitions) leftOut(what string, err error) error {
 	for _, e := range []error{kerr.ClusterAuthorizationFailed, kerr.SecurityDisabled, kerr.UnsupportedVersion, kerr.UnacceptableCredential, errNoKeys, cli.ErrNoACLs} {
 		if errors.Is(err, e) {
-			text.Fprintf(p.notes, "without %s: %s\n", what, cli.Sentence(err))
+			text.Fprintf(p.notes, "without %s: %s\n", what, cli.ErrorLine(err))
 			return nil
 		}
 	}

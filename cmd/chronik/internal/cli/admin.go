@@ -30,10 +30,10 @@ func (f *AdminFlags) Delete(ctx context.Context, path string, out any) error {
 const (
 	DefaultAdmin     = "127.0.0.1:9644"
 	DefaultAdminPort = "9644"
-	// AdminAnswerTimeout bounds one request to a node's admin address.
-	AdminAnswerTimeout = 15 * time.Second
-	// answerBytesMax bounds what is read of an answer.
-	answerBytesMax = 64 << 20
+	// AdminTimeout bounds one request to a node's admin address.
+	AdminTimeout = 15 * time.Second
+	// responseBytesMax bounds what is read of an answer.
+	responseBytesMax = 64 << 20
 )
 
 // AdminFlags are what every command has that speaks to a node's admin address.
@@ -130,8 +130,8 @@ func (f *AdminFlags) Post(ctx context.Context, path string, in, out any) error {
 	return f.do(ctx, http.MethodPost, path, body, out)
 }
 
-// NotYet is an error that the node may get over.
-type NotYet struct{ error }
+// RetryableError is an error that the node may get over.
+type RetryableError struct{ error }
 
 // UnreachableError is a request to the admin API that got no response.
 type UnreachableError struct{ error }
@@ -146,7 +146,7 @@ func (f *AdminFlags) do(ctx context.Context, method, path string, body []byte, o
 	if _, err := f.Access.Client(); err != nil { // before the timeout starts: it may prompt for a password
 		return err
 	}
-	wait := cmp.Or(f.Wait, AdminAnswerTimeout)
+	wait := cmp.Or(f.Wait, AdminTimeout)
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+addr+path, bytes.NewReader(body))
@@ -159,12 +159,12 @@ func (f *AdminFlags) do(ctx context.Context, method, path string, body []byte, o
 		return err
 	}
 	defer resp.Body.Close()
-	raw, err := io.ReadAll(io.LimitReader(resp.Body, answerBytesMax))
+	raw, err := io.ReadAll(io.LimitReader(resp.Body, responseBytesMax))
 	if err != nil {
 		return adminUnreachable(addr, wait, err)
 	}
 	if resp.StatusCode == http.StatusOK {
-		if err := readAnswer(raw, out); err != nil {
+		if err := decodeResponse(raw, out); err != nil {
 			return fmt.Errorf("%s does not answer like a chronik node, is it the admin address of one? %w", addr, err)
 		}
 		return nil
@@ -184,7 +184,7 @@ func (f *AdminFlags) do(ctx context.Context, method, path string, body []byte, o
 		err = fmt.Errorf("%s wants to know who asks: give a user with --sasl-user or --profile, and the right password", addr)
 	}
 	if resp.StatusCode == http.StatusServiceUnavailable {
-		err = NotYet{err}
+		err = RetryableError{err}
 	}
 	return err
 }
@@ -201,12 +201,12 @@ func adminUnreachable(addr string, wait time.Duration, err error) error {
 	return UnreachableError{fmt.Errorf("no node answers at %s: %w; is it running, and is --admin right?", addr, err)}
 }
 
-// UnderWay asks how far copies of replicas and moves of partitions are. It is empty if there
+// TransferProgress asks how far copies of replicas and moves of partitions are. It is empty if there
 // are none, or nobody says.
-func (f *AdminFlags) UnderWay(ctx context.Context) string {
+func (f *AdminFlags) TransferProgress(ctx context.Context) string {
 	var c adminapi.Cluster
 	if f.Get(ctx, "/api/v1/cluster", &c) != nil {
 		return ""
 	}
-	return underWay(&c)
+	return transferProgress(&c)
 }

@@ -32,18 +32,22 @@ type need struct {
 	names []string // empty if the command does not know them
 }
 
+// OnTopic is the permission for op on the named topics.
 func OnTopic(op kmsg.ACLOperation, names ...string) need {
 	return need{kerr.TopicAuthorizationFailed, op, kmsg.ACLResourceTypeTopic, names}
 }
 
+// OnGroup is the permission for op on a group.
 func OnGroup(op kmsg.ACLOperation, name string) need {
 	return need{kerr.GroupAuthorizationFailed, op, kmsg.ACLResourceTypeGroup, []string{name}}
 }
 
+// OnTxn is the permission for op on transactional IDs.
 func OnTxn(op kmsg.ACLOperation, ids ...string) need {
 	return need{kerr.TransactionalIDAuthorizationFailed, op, kmsg.ACLResourceTypeTransactionalId, ids}
 }
 
+// OnCluster is the permission for op on the cluster.
 func OnCluster(op kmsg.ACLOperation) need {
 	return need{kerr.ClusterAuthorizationFailed, op, kmsg.ACLResourceTypeCluster, []string{authz.ClusterName}}
 }

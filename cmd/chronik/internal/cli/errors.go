@@ -26,6 +26,7 @@ type UsageError struct{ Err error }
 func (e *UsageError) Error() string { return e.Err.Error() }
 func (e *UsageError) Unwrap() error { return e.Err }
 
+// Usagef formats a UsageError.
 func Usagef(format string, a ...any) error { return &UsageError{Err: fmt.Errorf(format, a...)} }
 
 // ExitError ends the program with a code of its own.
@@ -37,6 +38,7 @@ type ExitError struct {
 func (e *ExitError) Error() string { return e.Err.Error() }
 func (e *ExitError) Unwrap() error { return e.Err }
 
+// ExitCode returns the process's exit code for a command's result.
 func ExitCode(err error) int {
 	var usage *UsageError
 	var exit *ExitError
@@ -55,8 +57,8 @@ func ExitCode(err error) int {
 // and a service manager logs them.
 var invitationToken = regexp.MustCompile(`chronik-invite-[\w-]+`)
 
-// Sentence returns err as one line for a terminal, without invitation tokens.
-func Sentence(err error) string {
+// ErrorLine returns err as one line for a terminal, without invitation tokens.
+func ErrorLine(err error) string {
 	message := invitationToken.ReplaceAllLiteralString(err.Error(), "chronik-invite-(hidden)")
 	return text.Show(strings.Join(strings.FieldsFunc(message, func(r rune) bool { return r == '\n' || r == '\r' }), "; "))
 }
@@ -83,6 +85,7 @@ type refusal struct {
 func (e *refusal) Error() string { return fmt.Sprintf("%s (%s)", e.message, e.code.Message) }
 func (e *refusal) Unwrap() error { return e.code }
 
+// ErrInterrupted reports that a signal stopped a command that can be resumed.
 var ErrInterrupted = errors.New("interrupted; run the command again to go on")
 
 // StorageFailure describes a storage error and, if files are corrupt or missing, the next step.

@@ -133,6 +133,7 @@ func TimestampOf(milli int64) *string {
 	return &s
 }
 
+// OrNone returns s, or a dash for a table if s is empty.
 func OrNone(s string) string {
 	if s == "" {
 		return "-"

@@ -21,6 +21,7 @@ type Progress struct {
 	last  time.Time // when something was said
 }
 
+// NewProgress returns a Progress that writes to out.
 func NewProgress(out io.Writer) *Progress {
 	return &Progress{out: out, live: OnTerminal(out), last: time.Now()}
 }
@@ -28,6 +29,7 @@ func NewProgress(out io.Writer) *Progress {
 // Due tells if it is worth finding out how far the work is.
 func (f *Progress) Due() bool { return f.live || time.Since(f.last) >= reportEvery }
 
+// Show prints a progress line. An empty line clears the previous one.
 func (f *Progress) Show(line string) {
 	switch {
 	case line == "":
@@ -50,8 +52,8 @@ func (f *Progress) Clear() {
 	}
 }
 
-// During shows for how long some work lasts that does not tell how far it is.
-func During(out io.Writer, what string, work func() error) error {
+// ShowElapsed shows for how long some work lasts that does not tell how far it is.
+func ShowElapsed(out io.Writer, what string, work func() error) error {
 	far, begin, done := NewProgress(out), time.Now(), make(chan error, 1)
 	go func() { done <- work() }()
 	tick := time.NewTicker(time.Second)
@@ -69,7 +71,7 @@ func During(out io.Writer, what string, work func() error) error {
 	}
 }
 
-func underWay(c *adminapi.Cluster) string {
+func transferProgress(c *adminapi.Cluster) string {
 	var parts []string
 	add := func(n int, what string, done, total int64) {
 		if n == 0 {

@@ -15,7 +15,7 @@ import (
 // Goal: whoever waits for copies sees how far they are together.
 func TestUnderWay(t *testing.T) {
 	mib := func(n int64) *int64 { return new(n << 20) }
-	require.Empty(t, underWay(&adminapi.Cluster{}))
+	require.Empty(t, transferProgress(&adminapi.Cluster{}))
 	c := &adminapi.Cluster{
 		Shards: []adminapi.Shard{
 			{Replicas: []adminapi.Replica{{}, {Fill: &adminapi.Fill{BytesDone: 10 << 20, BytesTotal: 30 << 20}}}},
@@ -23,10 +23,10 @@ func TestUnderWay(t *testing.T) {
 		},
 		Moves: []adminapi.Move{{BytesDone: mib(1), BytesTotal: mib(4)}, {}},
 	}
-	require.Equal(t, "2 replicas on the way, 30 of 60 MiB (50 %); 2 partitions on the way, 1 of 4 MiB (25 %)", underWay(c))
+	require.Equal(t, "2 replicas on the way, 30 of 60 MiB (50 %); 2 partitions on the way, 1 of 4 MiB (25 %)", transferProgress(c))
 	c.Shards = nil
 	c.Moves = c.Moves[1:]
-	require.Equal(t, "1 partition on the way", underWay(c))
+	require.Equal(t, "1 partition on the way", transferProgress(c))
 }
 
 // Goal: who waits for work that does not tell how far it is sees that it goes on, now and then where
@@ -35,7 +35,7 @@ func TestDuring(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		failed := errors.New("failed")
-		require.ErrorIs(t, During(&out, "reading", func() error {
+		require.ErrorIs(t, ShowElapsed(&out, "reading", func() error {
 			time.Sleep(2*reportEvery + time.Millisecond)
 			return failed
 		}), failed)

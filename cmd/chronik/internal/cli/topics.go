@@ -99,9 +99,9 @@ func topicConfigValue(key, value string) (string, error) {
 		}
 		return strconv.FormatInt(d.Milliseconds(), 10), nil
 	case strings.HasSuffix(key, ".bytes"):
-		return As(text.Size, func(n int64) string { return strconv.FormatInt(n, 10) })(word)
+		return convert(text.Size, func(n int64) string { return strconv.FormatInt(n, 10) })(word)
 	case strings.HasSuffix(key, ".enable"):
-		return As(text.Bool, strconv.FormatBool)(word)
+		return convert(text.Bool, strconv.FormatBool)(word)
 	}
 	return word, nil
 }

@@ -20,15 +20,15 @@ import (
 // exactFlags are those whose every character counts.
 var exactFlags = []string{"key-separator", "format", "group", "fault-command", "heal-command"}
 
-// typed is a flag's value that is read as people type it: it brings that into the form which
+// normalized is a flag's value that is read as people type it: it brings that into the form which
 // the flag's own type knows.
-type typed struct {
+type normalized struct {
 	pflag.Value
 	read func(string) (string, error)
 }
 
 // Set implements pflag.Value.
-func (v *typed) Set(s string) error {
+func (v *normalized) Set(s string) error {
 	s, err := v.read(s)
 	if err != nil {
 		return err
@@ -37,18 +37,18 @@ func (v *typed) Set(s string) error {
 }
 
 // IsBoolFlag tells pflag that a switch needs no value.
-func (v *typed) IsBoolFlag() bool { return v.Type() == "bool" }
+func (v *normalized) IsBoolFlag() bool { return v.Type() == "bool" }
 
-// ReadAsTyped has all flags of a command, and of those below it, read as people type them.
-func ReadAsTyped(cmd *cobra.Command) {
-	TypedFlags(cmd.Flags())
+// NormalizeAllFlags has all flags of a command, and of those below it, read as people type them.
+func NormalizeAllFlags(cmd *cobra.Command) {
+	NormalizeFlags(cmd.Flags())
 	for _, sub := range cmd.Commands() {
-		ReadAsTyped(sub)
+		NormalizeAllFlags(sub)
 	}
 }
 
-// TypedFlags does so for a set of flags, whose variables and keys are read in the same way.
-func TypedFlags(flags *pflag.FlagSet) {
+// NormalizeFlags does so for a set of flags, whose variables and keys are read in the same way.
+func NormalizeFlags(flags *pflag.FlagSet) {
 	flags.VisitAll(func(f *pflag.Flag) {
 		read := readerOf(f)
 		if read == nil {
@@ -57,7 +57,7 @@ func TypedFlags(flags *pflag.FlagSet) {
 		if f.DefValue == "0s" || f.DefValue == "[]" {
 			f.DefValue = "" // the help does not show it, as for other types' zero
 		}
-		f.Value = &typed{f.Value, read}
+		f.Value = &normalized{f.Value, read}
 	})
 }
 
@@ -69,14 +69,14 @@ func readerOf(f *pflag.Flag) func(string) (string, error) {
 	}
 	switch f.Value.Type() {
 	case "bool":
-		return As(text.Bool, strconv.FormatBool)
+		return convert(text.Bool, strconv.FormatBool)
 	case "duration":
-		return As(text.Duration, time.Duration.String)
+		return convert(text.Duration, time.Duration.String)
 	case "intSlice", "int32Slice", "uintSlice", "stringSlice":
-		return As(text.List, Joined)
+		return convert(text.List, Joined)
 	case "int", "int16", "int32", "int64", "uint", "uint64":
 		if strings.HasSuffix(f.Name, "-bytes") {
-			return As(text.Size, func(n int64) string { return strconv.FormatInt(n, 10) })
+			return convert(text.Size, func(n int64) string { return strconv.FormatInt(n, 10) })
 		}
 		return wholeNumber
 	case "string":
@@ -94,8 +94,8 @@ func readerOf(f *pflag.Flag) func(string) (string, error) {
 	return nil
 }
 
-// As returns a reader that writes what another one has read in the form of the flag's type.
-func As[T any](read func(string) (T, error), write func(T) string) func(string) (string, error) {
+// convert returns a reader that writes what another one has read in the form of the flag's type.
+func convert[T any](read func(string) (T, error), write func(T) string) func(string) (string, error) {
 	return func(s string) (string, error) {
 		v, err := read(s)
 		if err != nil {
@@ -122,6 +122,7 @@ func Addresses(list, defaultPort string) ([]string, error) {
 	return all, nil
 }
 
+// Joined joins a list with commas.
 func Joined(list []string) string { return strings.Join(list, ",") }
 
 // wholeNumber reads a number as people count: zeros before it do not make it octal.
@@ -142,9 +143,9 @@ func wholeNumber(s string) (string, error) {
 	return word, nil
 }
 
-// Detached finds a switch that is followed by its value, as in --chaos false: the value would
+// CheckBoolArgs finds a switch that is followed by its value, as in --chaos false: the value would
 // be taken for an argument.
-func Detached(cmd *cobra.Command, args []string) error {
+func CheckBoolArgs(cmd *cobra.Command, args []string) error {
 	for i, arg := range args[:max(0, len(args)-1)] {
 		name, long := strings.CutPrefix(arg, "--")
 		if arg == "--" {
@@ -177,6 +178,7 @@ const EnvPrefix = "CHRONIK_"
 // Pair is a KEY=VALUE of the command line.
 type Pair struct{ Key, Value string }
 
+// ParsePairs parses the KEY=VALUE arguments of a flag.
 func ParsePairs(flag string, args []string) ([]Pair, error) {
 	var pairs []Pair
 	for _, a := range args {

@@ -77,7 +77,7 @@ func awaitCanStop(ctx context.Context, f *clusterFlags, query url.Values, wait t
 	for begin := time.Now(); ; time.Sleep(changePause) {
 		check := &adminapi.StopCheck{}
 		err := f.Get(ctx, "/api/v1/cluster/can-stop?"+query.Encode(), check)
-		_, unavailable := errors.AsType[cli.NotYet](err)
+		_, unavailable := errors.AsType[cli.RetryableError](err)
 		_, down := errors.AsType[cli.UnreachableError](err)
 		retry := unavailable || down || err == nil && !check.CanStop
 		if !retry || ctx.Err() != nil || time.Since(begin)+changePause >= wait {

@@ -185,7 +185,7 @@ func (f *clusterFlags) pursue(ctx context.Context, c adminapi.Change, far *cli.P
 	for failures := 0; ; {
 		p := new(adminapi.Progress)
 		err := f.Post(ctx, "/api/v1/cluster/"+c.Action, c, p)
-		switch late := (cli.NotYet{}); {
+		switch late := (cli.RetryableError{}); {
 		case ctx.Err() != nil:
 			return nil, cli.ErrInterrupted
 		case errors.As(err, &late) && failures < patience:
@@ -211,7 +211,7 @@ func (f *clusterFlags) pursue(ctx context.Context, c adminapi.Change, far *cli.P
 			return total, nil
 		}
 		if far.Due() {
-			far.Show(f.UnderWay(ctx))
+			far.Show(f.TransferProgress(ctx))
 		}
 		if runtime.Sleep(ctx, changePause) != nil {
 			return nil, cli.ErrInterrupted

@@ -154,7 +154,7 @@ func (f *clusterFlags) compare(ctx context.Context, p partitionName) (*adminapi.
 		}
 		var c adminapi.Comparison
 		err := f.Get(ctx, "/api/v1/compare?"+q.Encode(), &c)
-		if _, later := errors.AsType[cli.NotYet](err); later && failures < patience {
+		if _, later := errors.AsType[cli.RetryableError](err); later && failures < patience {
 			failures++
 			if err := runtime.Sleep(ctx, changePause); err != nil {
 				return nil, err

@@ -68,7 +68,7 @@ func (f *clusterFlags) page(ctx context.Context) (string, error) {
 		if _, usage := errors.AsType[*cli.UsageError](err); usage {
 			return "", err
 		}
-		fmt.Fprintln(&page, cli.Sentence(err))
+		fmt.Fprintln(&page, cli.ErrorLine(err))
 	case f.JSON:
 		err = cli.NewEncoder(&page).Encode(c)
 		return page.String(), err

@@ -92,7 +92,7 @@ func (f *doctorFlags) watchCheckups(cmd *cobra.Command) error {
 			return "", nil //nolint:nilerr // interrupted
 		case err != nil:
 			wrong = err
-			fmt.Fprintln(&page, cli.Sentence(err))
+			fmt.Fprintln(&page, cli.ErrorLine(err))
 		default:
 			if v := c.verdict(); v != nil {
 				wrong = v
@@ -202,11 +202,11 @@ func (a *answer) ask(ctx context.Context, f *doctorFlags) {
 // silence is the finding that a node does not tell how it is.
 func (a *answer) silence() adminapi.Finding {
 	if a.peer != nil {
-		return doctor.Silence(a.peer.ID, a.peer.Name, cli.Sentence(a.err))
+		return doctor.Silence(a.peer.ID, a.peer.Name, cli.ErrorLine(a.err))
 	}
 	return adminapi.Finding{
 		Kind: adminapi.KindSilentNode, Subject: a.addr, Nodes: []int32{}, Topics: []adminapi.TopicPartitions{}, Groups: []string{},
-		Problem: "a node does not tell how it is: " + cli.Sentence(a.err), Advice: doctor.SilenceAdvice,
+		Problem: "a node does not tell how it is: " + cli.ErrorLine(a.err), Advice: doctor.SilenceAdvice,
 	}
 }
 

@@ -58,7 +58,7 @@ as --survivor.`,
 				return cli.Usagef("--data-dir is missing (see 'chronik doctor inspect --help')")
 			}
 			var s *broker.Survey
-			err := cli.During(cmd.ErrOrStderr(), readingStored, func() (err error) {
+			err := cli.ShowElapsed(cmd.ErrOrStderr(), readingStored, func() (err error) {
 				s, err = broker.Inspect(vfs.OS(), dataDir, zerolog.Nop())
 				return err
 			})
@@ -141,7 +141,7 @@ last_term, last_index, topics, loss) and skipped (why others are not recovered h
 				opts.Survivors = append(opts.Survivors, s)
 			}
 			var r *broker.Recovery
-			err := cli.During(cmd.ErrOrStderr(), readingStored, func() (err error) {
+			err := cli.ShowElapsed(cmd.ErrOrStderr(), readingStored, func() (err error) {
 				r, err = broker.RecoverShards(opts)
 				return err
 			})

@@ -41,7 +41,7 @@ uses plain HTTP unless --tls, --tls-ca or --tls-cert is given.`,
 			if err != nil {
 				return err
 			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), max(wait, cli.AdminAnswerTimeout))
+			ctx, cancel := context.WithTimeout(cmd.Context(), max(wait, cli.AdminTimeout))
 			defer cancel()
 			for begin := time.Now(); ; time.Sleep(readyPause) {
 				r, err := f.askReady(ctx, addr)
@@ -80,7 +80,7 @@ func (f *doctorFlags) askReady(ctx context.Context, addr string) (*readiness, er
 		// The probe is public, and a settings file may not exist before the node has started.
 		f = &doctorFlags{AdminFlags: cli.AdminFlags{Plaintext: true, Access: cli.AccessFlags{Made: new(access.Client)}}}
 	}
-	resp, err := f.Send(req, cli.AdminAnswerTimeout)
+	resp, err := f.Send(req, cli.AdminTimeout)
 	if err != nil {
 		return nil, err
 	}

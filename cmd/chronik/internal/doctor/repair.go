@@ -41,7 +41,7 @@ or rejoin), lost (partitions that restart empty) and kept (the renamed directory
 			}
 			opts.FS, opts.Logger = vfs.OS(), zerolog.Nop()
 			var plan []datadir.RepairedShard
-			err := cli.During(cmd.ErrOrStderr(), readingStored, func() (err error) {
+			err := cli.ShowElapsed(cmd.ErrOrStderr(), readingStored, func() (err error) {
 				plan, err = datadir.RepairCheckpoints(opts)
 				return err
 			})

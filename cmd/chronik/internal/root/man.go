@@ -79,7 +79,7 @@ func printPage(out io.Writer, cmd *cobra.Command, date string) {
 	}
 	if flags := cmd.LocalFlags(); flags.HasAvailableFlags() {
 		fmt.Fprintf(out, ".SH OPTIONS\n")
-		printAsIs(out, strings.TrimRight(flags.FlagUsagesWrapped(manColumns), "\n"))
+		printAsIs(out, cli.FlagHelp(flags, manColumns))
 	}
 	if cmd.Example != "" {
 		fmt.Fprintf(out, ".SH EXAMPLES\n")

@@ -56,6 +56,7 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 74 the node's storage failed.`,
 	if runtime.GOOS == "windows" {
 		clientsOnly(root)
 	}
-	cli.ReadAsTyped(root)
+	cli.NormalizeAllFlags(root)
+	groupFlagsInHelp(root)
 	return root
 }

@@ -36,13 +36,13 @@ func Run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 	root.SetErr(errOut)
 	var err error
 	if cmd, rest, findErr := root.Find(args); findErr == nil {
-		err = cli.Detached(cmd, rest)
+		err = cli.CheckBoolArgs(cmd, rest)
 	}
 	if err == nil {
 		err = root.ExecuteContext(ctx)
 	}
 	if err != nil {
-		fmt.Fprintf(errOut, "chronik: %s\n", cli.Sentence(err))
+		fmt.Fprintf(errOut, "chronik: %s\n", cli.ErrorLine(err))
 	}
 	return cli.ExitCode(err)
 }

@@ -39,7 +39,7 @@ func (f *RotateFlags) await(ctx context.Context, s *successor, progress io.Write
 		status, err := f.status(ctx, addrs, clients)
 		var now string
 		if err != nil {
-			now = "the admin API: " + cli.Sentence(err)
+			now = "the admin API: " + cli.ErrorLine(err)
 		} else {
 			now = waitsFor(status, s.Fingerprint)
 		}

@@ -30,7 +30,7 @@ func TestSuperUsersFlag(t *testing.T) {
 		var s Settings
 		flags := pflag.NewFlagSet("start", pflag.ContinueOnError)
 		s.add(flags)
-		cli.TypedFlags(flags)
+		cli.NormalizeFlags(flags)
 		require.NoError(t, flags.Set("super-users", given), given)
 		require.Equal(t, want, broker.ParseSuperUsers(s.superUsers), given)
 	}

@@ -26,7 +26,7 @@ func loaded(t *testing.T, args, environ []string, config string) (Settings, []st
 	var s Settings
 	f := pflag.NewFlagSet("start", pflag.ContinueOnError)
 	s.add(f)
-	cli.TypedFlags(f)
+	cli.NormalizeFlags(f)
 	if config != "" {
 		path := filepath.Join(t.TempDir(), "chronik.yaml")
 		require.NoError(t, os.WriteFile(path, []byte(config), 0o600))

@@ -68,7 +68,7 @@ func (f *topicTrimFlags) run(cmd *cobra.Command, name string) error {
 			return err
 		}
 		var res kadm.DeleteRecordsResponses
-		err = cli.During(cmd.ErrOrStderr(), "deleting records", func() (err error) {
+		err = cli.ShowElapsed(cmd.ErrOrStderr(), "deleting records", func() (err error) {
 			res, err = a.DeleteRecords(ctx, offsets)
 			return err
 		})

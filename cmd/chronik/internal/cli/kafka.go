@@ -28,13 +28,13 @@ const (
 	clientID = "chronik-cli"
 	// ConnectTimeout bounds how long a command looks for a broker.
 	ConnectTimeout = 10 * time.Second
-	// adminTimeout bounds the requests of one administrative command.
-	adminTimeout = 30 * time.Second
+	// commandTimeout bounds the requests of one administrative command.
+	commandTimeout = 30 * time.Second
 	// hangTimeout is how long a broker may take for an administrative request, beyond what the
 	// request allows it, before another one is asked that can answer as well.
 	hangTimeout = 3 * time.Second
-	// ReachPause is the time between two attempts to reach a broker.
-	ReachPause = 100 * time.Millisecond
+	// RetryPause is the time between two attempts to reach a broker.
+	RetryPause = 100 * time.Millisecond
 )
 
 // ClientFlags are what every command that speaks Kafka has.
@@ -78,16 +78,16 @@ func (f *ClientFlags) Connect(ctx context.Context, opts ...kgo.Opt) (*kgo.Client
 	opts = append(client.Options(), opts...)
 	// A client asks its seeds one after the other, each for as long as it may take. So it gets
 	// one that answers, and learns of the others from it.
-	seed, err := firstToAnswer(ctx, seeds, client.Options())
+	seed, err := firstToRespond(ctx, seeds, client.Options())
 	if err != nil {
 		return nil, f.Unreachable(f.Brokers(), err)
 	}
 	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seed), kgo.ClientID(clientID)}, opts...)...)
 }
 
-// firstToAnswer returns the broker that answers first: one that hangs must not hold up the
+// firstToRespond returns the broker that answers first: one that hangs must not hold up the
 // others. The error is that of the last one that failed.
-func firstToAnswer(ctx context.Context, seeds []string, opts []kgo.Opt) (string, error) {
+func firstToRespond(ctx context.Context, seeds []string, opts []kgo.Opt) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
 	defer cancel()
 	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.ClientID(clientID)}, opts...)...)
@@ -121,7 +121,7 @@ func firstToAnswer(ctx context.Context, seeds []string, opts []kgo.Opt) (string,
 // WithAdmin calls fn with a client for administrative requests and a context
 // that bounds them.
 func (f *ClientFlags) WithAdmin(cmd *cobra.Command, fn func(context.Context, *kadm.Client) error) error {
-	ctx, cancel := context.WithTimeout(cmd.Context(), adminTimeout)
+	ctx, cancel := context.WithTimeout(cmd.Context(), commandTimeout)
 	defer cancel()
 	c, err := f.Connect(ctx, kgo.RequestTimeoutOverhead(hangTimeout))
 	if err != nil {
@@ -140,7 +140,7 @@ func RetryDial[T any](ctx context.Context, request func() (T, error)) (T, error)
 		if dial, ok := errors.AsType[*net.OpError](err); !ok || dial.Op != "dial" {
 			return result, err
 		}
-		if runtime.Sleep(ctx, ReachPause) != nil {
+		if runtime.Sleep(ctx, RetryPause) != nil {
 			return result, err
 		}
 	}
@@ -148,7 +148,7 @@ func RetryDial[T any](ctx context.Context, request func() (T, error)) (T, error)
 
 // WithClient calls fn with a client and a context that bounds its requests.
 func (f *ClientFlags) WithClient(cmd *cobra.Command, fn func(context.Context, *kgo.Client) error) error {
-	ctx, cancel := context.WithTimeout(cmd.Context(), adminTimeout)
+	ctx, cancel := context.WithTimeout(cmd.Context(), commandTimeout)
 	defer cancel()
 	c, err := f.Connect(ctx, kgo.RequestTimeoutOverhead(hangTimeout))
 	if err != nil {

@@ -11,10 +11,10 @@ import (
 // errForeign is why an answer is none of a node.
 var errForeign = errors.New("what it says means something else")
 
-// readAnswer reads a node's answer into out. Other services answer with JSON as well, which
+// decodeResponse reads a node's answer into out. Other services answer with JSON as well, which
 // would pass for a cluster where all is well: a node's answer has most of the fields of its
 // type, whatever the versions of the two programs.
-func readAnswer(raw []byte, out any) error {
+func decodeResponse(raw []byte, out any) error {
 	if err := json.Unmarshal(raw, out); err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 // YesFlag is the --yes of commands that delete.
 type YesFlag struct{ yes bool }
 
+// AddYes defines --yes on cmd.
 func (f *YesFlag) AddYes(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask")
 }
@@ -31,6 +32,7 @@ var (
 	Aborting = act{"Abort", "aborting", "aborted"}
 )
 
+// Confirm is ConfirmDelete for any action.
 func (f *YesFlag) Confirm(cmd *cobra.Command, a act, what, all string) error {
 	if f.yes {
 		return nil

@@ -106,7 +106,7 @@ func keyOf(e *Event) string {
 		add(s)
 	}
 	for _, item := range e.What {
-		if i := strings.LastIndex(item, toOffset); i >= 0 && e.Kind == KindClient && len(item)-i <= len(toOffset)+20 {
+		if i := strings.LastIndex(item, ToOffset); i >= 0 && e.Kind == KindClient && len(item)-i <= len(ToOffset)+20 {
 			item = item[:i]
 		}
 		add(item)

@@ -161,7 +161,7 @@ func TestEventsAreLines(t *testing.T) {
 	require.Equal(t, os.FileMode(0o600), info.Mode().Perm())
 	var none *Log
 	none.Note(Event{})
-	none.Answered(nil, nil)
+	none.Answered(nil, nil, nil)
 	none.Authenticated(Authentication{})
 	none.Close()
 }

@@ -1,7 +1,6 @@
 package audit
 
 import (
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"time"
@@ -19,46 +18,26 @@ type Coverage int
 
 // The coverages.
 const (
-	// Undeclared is the coverage of an API that is missing from the table. A test rejects that.
+	// Undeclared is the zero value, which the API table rejects.
 	Undeclared Coverage = iota
 	// OnlyDenials is for APIs that read, or that write records and keep consumer groups running.
 	OnlyDenials
 	// AllChanges records each item of each request.
 	AllChanges
-	// SomeRequests records the requests that details.go selects.
+	// SomeRequests records the requests for which Policy.Describe adds items.
 	SomeRequests
 	// CreatedTopics is for APIs whose handlers call [Log.AutoCreated].
 	CreatedTopics
 )
 
-var coverage = func() map[protocol.APIKey]Coverage {
-	all := make(map[protocol.APIKey]Coverage)
-	for c, apis := range map[Coverage][]protocol.APIKey{
-		AllChanges: {
-			protocol.CreateTopics, protocol.DeleteTopics, protocol.DeleteRecords, protocol.CreatePartitions, protocol.CreateAcls, protocol.DeleteAcls,
-			protocol.AlterConfigs, protocol.IncrementalAlterConfigs, protocol.DeleteGroups, protocol.OffsetDelete, protocol.ElectLeaders,
-			protocol.AlterPartitionReassignments, protocol.AlterUserScramCredentials, protocol.UnregisterBroker, protocol.WriteTxnMarkers,
-		},
-		SomeRequests:  {protocol.OffsetCommit, protocol.LeaveGroup, protocol.InitProducerId, protocol.EndTxn, protocol.DescribeUserScramCredentials},
-		CreatedTopics: {protocol.Metadata, protocol.FindCoordinator},
-		OnlyDenials: {
-			protocol.Produce, protocol.Fetch, protocol.ListOffsets, protocol.OffsetFetch, protocol.JoinGroup, protocol.Heartbeat, protocol.SyncGroup,
-			protocol.DescribeGroups, protocol.ListGroups, protocol.SaslHandshake, protocol.SaslAuthenticate, protocol.ApiVersions,
-			protocol.OffsetForLeaderEpoch, protocol.AddPartitionsToTxn, protocol.AddOffsetsToTxn, protocol.TxnOffsetCommit, protocol.DescribeAcls,
-			protocol.DescribeConfigs, protocol.DescribeLogDirs, protocol.ListPartitionReassignments, protocol.DescribeClientQuotas,
-			protocol.DescribeQuorum, protocol.DescribeCluster, protocol.DescribeProducers, protocol.DescribeTransactions, protocol.ListTransactions,
-			protocol.DescribeTopicPartitions,
-		},
-	} {
-		for _, api := range apis {
-			all[api] = c
-		}
-	}
-	return all
-}()
-
-// CoverageOf returns what the log records of an API.
-func CoverageOf(api protocol.APIKey) Coverage { return coverage[api] }
+// Policy says how the requests of a Kafka API are recorded. Each row of the API table has one.
+type Policy struct {
+	Coverage Coverage
+	// Describe adds the items of a request. AllChanges and SomeRequests require it.
+	Describe func(d *Details, req kmsg.Request, resp kmsg.Response)
+	// Skip, if set, selects requests that are not recorded, without decoding them.
+	Skip func(version int16, body []byte) bool
+}
 
 // refusalOf holds the authorization error of each resource type.
 var refusalOf = map[kmsg.ACLResourceType]*kerr.Error{
@@ -89,8 +68,8 @@ func eventOf(c *conn.Conn, api protocol.APIKey) Event {
 
 // Refused records the permission that a Kafka client lacks, written like the ACL that would grant
 // it. Requests for changes are recorded with their response instead.
-func (l *Log) Refused(c *conn.Conn, api protocol.APIKey, op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) {
-	if l == nil || coverage[api] == AllChanges {
+func (l *Log) Refused(c *conn.Conn, api protocol.APIKey, p *Policy, op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) {
+	if l == nil || p.Coverage == AllChanges {
 		return
 	}
 	e := eventOf(c, api)
@@ -105,50 +84,53 @@ func (l *Log) AutoCreated(r *conn.Request, topic string, err *kerr.Error) {
 	if l == nil || err == kerr.TopicAlreadyExists {
 		return
 	}
-	created := item{text: "create topic " + topic}
+	created := Item{text: "create topic " + topic}
 	if err != nil {
 		created.code = err.Code
 	}
-	l.noteItems(eventOf(r.Conn, r.Header.Key), []item{created})
+	l.noteItems(eventOf(r.Conn, r.Header.Key), []Item{created})
 }
 
 // Answered records the response to a Kafka request that changes something.
-func (l *Log) Answered(r *conn.Request, resp kmsg.Response) {
+func (l *Log) Answered(r *conn.Request, p *Policy, resp kmsg.Response) {
 	if l == nil {
 		return
 	}
 	api := r.Header.Key
-	if c := coverage[api]; c != AllChanges && c != SomeRequests || api == protocol.OffsetCommit && isMemberCommit(r.Header.Version, r.Body) {
+	if p.Describe == nil || p.Skip != nil && p.Skip(r.Header.Version, r.Body) {
 		return
 	}
 	// Handlers modify the request that they were given, so it is decoded again.
 	req, err := protocol.DecodeRequest(api, r.Header.Version, r.Body)
 	if err != nil {
-		l.noteOverdue(r)
+		l.noteOverdue(r, p)
 		return
 	}
-	d := details{topicName: l.opts.TopicName}
-	d.describe(req, resp)
-	if coverage[api] == SomeRequests { // Refused has recorded the denials
-		d.items = slices.DeleteFunc(d.items, func(i item) bool {
+	d := Details{topicName: l.opts.TopicName}
+	p.Describe(&d, req, resp)
+	if len(d.Items) == 0 && d.TopLevel != 0 {
+		d.Add(d.TopLevel, wholeRequest)
+	}
+	if p.Coverage == SomeRequests { // Refused has recorded the denials
+		d.Items = slices.DeleteFunc(d.Items, func(i Item) bool {
 			_, outcome := outcomeOf(i.code)
 			return outcome == Denied
 		})
 	}
-	if len(d.items) == 0 {
+	if len(d.Items) == 0 {
 		return
 	}
 	e := eventOf(r.Conn, api)
-	e.Trial = d.trial
-	if q, ok := req.(*kmsg.OffsetCommitRequest); ok && slices.ContainsFunc(d.items, item.tookEffect) {
+	e.Trial = d.ValidateOnly
+	if d.CommitGroup != nil && slices.ContainsFunc(d.Items, Item.tookEffect) {
 		l.mu.Lock()
-		d.routine = l.committers.repeated(committer{e.From, cut(q.Group, textMax)}, time.Now())
+		d.Routine = l.committers.repeated(committer{e.From, Truncate(*d.CommitGroup)}, time.Now())
 		l.mu.Unlock()
 	}
-	if d.routine {
+	if d.Routine {
 		e.Kind = KindClient
 	}
-	l.noteItems(e, d.items)
+	l.noteItems(e, d.Items)
 	l.noteDroppedItems(e, KindLog, d.changes.dropped)
 	l.noteDroppedItems(e, KindOmitted, d.others.dropped)
 }
@@ -166,37 +148,19 @@ func (l *Log) noteDroppedItems(request Event, kind Kind, items int) {
 
 // noteOverdue records a request that was answered in place of an unresponsive coordinator. Its
 // body is not available. If the coordinator responds later, the items get their own records.
-func (l *Log) noteOverdue(r *conn.Request) {
+func (l *Log) noteOverdue(r *conn.Request, p *Policy) {
 	e := eventOf(r.Conn, r.Header.Key)
-	if coverage[r.Header.Key] != AllChanges {
+	if p.Coverage != AllChanges {
 		e.Kind = KindClient
 	}
-	l.noteItems(e, []item{{wholeRequest, kerr.CoordinatorNotAvailable.Code}})
-}
-
-// isMemberCommit reports whether an OffsetCommit request names a generation. It reads only the
-// first two fields, so that the commits of consumer groups cost no allocation.
-func isMemberCommit(version int16, body []byte) bool {
-	const flexibleFrom = 8
-	var length uint64 // of the group's name
-	var n int
-	if version >= flexibleFrom {
-		length, n = binary.Uvarint(body)
-		length--
-	} else if len(body) >= 2 {
-		length, n = uint64(binary.BigEndian.Uint16(body)), 2
-	}
-	if n <= 0 || length >= uint64(len(body[n:])) {
-		return false
-	}
-	return body[n:][length]&0x80 == 0 // the sign of the generation
+	l.noteItems(e, []Item{{wholeRequest, kerr.CoordinatorNotAvailable.Code}})
 }
 
 // itemsMax bounds the items of one record. A request with more has several records.
 const itemsMax = 100
 
 // noteItems records the items of a request, grouped by their result.
-func (l *Log) noteItems(base Event, items []item) {
+func (l *Log) noteItems(base Event, items []Item) {
 	var codes []int16
 	texts := make(map[int16][]string)
 	for _, i := range items {

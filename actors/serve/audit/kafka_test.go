@@ -11,18 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"chronik/protocol"
 )
-
-// Goal: each API that is declared to have records has a description of its items.
-func TestRecordedAPIsAreDescribed(t *testing.T) {
-	t.Parallel()
-	for api, c := range coverage {
-		req := kmsg.RequestForKey(int16(api))
-		require.Equal(t, c == AllChanges || c == SomeRequests, new(details).describe(req, req.ResponseKind()), "%v", api)
-	}
-}
 
 // Goal: each item is recorded with its own outcome, however many there are. A timeout and an item
 // that the response omits are unknown.
@@ -37,11 +26,16 @@ func TestOutcomePerItem(t *testing.T) {
 		resp.Topics = append(resp.Topics, kmsg.CreateTopicsResponseTopic{Topic: strconv.Itoa(999 - i), ErrorCode: codes[(999-i)%4]})
 		want[strconv.Itoa(i)] = outcomes[i%4]
 	}
-	var d details
-	d.describe(req, resp)
+	var d Details
+	for _, topic := range resp.Topics {
+		d.SetResult(Target{Name: topic.Topic}, topic.ErrorCode)
+	}
+	for _, topic := range req.Topics {
+		d.Add(d.Code(Target{Name: topic.Topic}), "%s", topic.Topic)
+	}
 	path := tempLog(t)
 	l := open(t, Options{Path: path})
-	l.noteItems(Event{Request: "CreateTopics"}, d.items)
+	l.noteItems(Event{Request: "CreateTopics"}, d.Items)
 	l.Close()
 	got := make(map[string]string)
 	for _, e := range matching(t, path, "CreateTopics") {
@@ -56,59 +50,14 @@ func TestOutcomePerItem(t *testing.T) {
 // none from its items that succeeded.
 func TestItemsAreBounded(t *testing.T) {
 	t.Parallel()
-	var d details
+	var d Details
 	for range 10_000 {
-		d.add(kerr.GroupAuthorizationFailed.Code, "%1000s", "x")
+		d.Add(kerr.GroupAuthorizationFailed.Code, "%1000s", "x")
 	}
-	d.add(0, "done")
-	require.Less(t, len(d.items), 1100)
-	require.Equal(t, 10_001, len(d.items)+d.others.dropped)
-	require.Equal(t, item{text: "done"}, d.items[len(d.items)-1])
-}
-
-// Goal: aborts by operators are changes, those by producers are routine, and commits are not recorded.
-func TestAbortedTransactions(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		req  kmsg.Request
-		resp kmsg.Response
-		want string
-	}{
-		{&kmsg.EndTxnRequest{TransactionalID: "x", Commit: true}, &kmsg.EndTxnResponse{}, "[] true"},
-		{&kmsg.EndTxnRequest{TransactionalID: "x"}, &kmsg.EndTxnResponse{}, "[{abort transaction of x 0}] true"},
-		{&kmsg.InitProducerIDRequest{}, &kmsg.InitProducerIDResponse{}, "[] false"},
-		{&kmsg.InitProducerIDRequest{TransactionalID: new("x")}, &kmsg.InitProducerIDResponse{}, "[{fence producers of x 0}] true"},
-		{&kmsg.InitProducerIDRequest{TransactionalID: new("x")}, &kmsg.InitProducerIDResponse{ErrorCode: 51}, "[{abort transaction of x 51}] false"},
-	} {
-		var d details
-		d.describe(c.req, c.resp)
-		require.Equal(t, c.want, fmt.Sprint(d.items, d.routine))
-	}
-}
-
-// Goal: commits of group members are recognized in all versions.
-func TestMemberCommits(t *testing.T) {
-	t.Parallel()
-	req := kmsg.NewPtrOffsetCommitRequest()
-	for req.Version = 2; req.Version <= req.MaxVersion(); req.Version++ {
-		for _, req.Generation = range []int32{-1, 0, 300} {
-			for _, req.Group = range []string{"", "g", string(make([]byte, 300))} {
-				require.Equal(t, req.Generation >= 0, isMemberCommit(req.Version, req.AppendTo(nil)))
-			}
-		}
-	}
-}
-
-func FuzzMemberCommit(f *testing.F) {
-	f.Add(int16(8), []byte{2, 'g', 0, 0, 0, 1})
-	f.Fuzz(func(t *testing.T, version int16, body []byte) {
-		if !isMemberCommit(version, body) || version < 2 || version > kmsg.NewPtrOffsetCommitRequest().MaxVersion() {
-			return
-		}
-		if req, err := protocol.DecodeRequest(protocol.OffsetCommit, version, body); err == nil {
-			require.GreaterOrEqual(t, req.(*kmsg.OffsetCommitRequest).Generation, int32(0))
-		}
-	})
+	d.Add(0, "done")
+	require.Less(t, len(d.Items), 1100)
+	require.Equal(t, 10_001, len(d.Items)+d.others.dropped)
+	require.Equal(t, Item{text: "done"}, d.Items[len(d.Items)-1])
 }
 
 // Goal: only a commit that soon follows another on the same connection is routine, in bounded memory.

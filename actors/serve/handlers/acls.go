@@ -20,9 +20,5 @@ func (h *Handler) alterACLs(ctx context.Context, cmd *metafsm.AlterACLs) itemRes
 	case !h.opts.Metadata.Image().HasACLs():
 		return rejection(kerr.UnsupportedVersion, "There can be ACLs once all nodes run this version and 'chronik cluster features upgrade' was run.")
 	}
-	res, err := h.opts.Metadata.Propose(ctx, cmd)
-	if err != nil {
-		return itemResult{err: codeOf(err), message: err.Error()}
-	}
-	return fromResult(&res)
+	return h.propose(ctx, cmd)
 }

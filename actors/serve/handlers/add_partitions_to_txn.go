@@ -11,9 +11,9 @@ import (
 // brokersVersion is the first version of AddPartitionsToTxn that only brokers send.
 const brokersVersion = 4
 
-// restrictPartitions rejects all partitions if the client may not write to one of them. The
+// authorizePartitions rejects all partitions if the client may not write to one of them. The
 // others get OPERATION_NOT_ATTEMPTED.
-func restrictPartitions(a *permissions, image *metafsm.Image, q *kmsg.AddPartitionsToTxnRequest) restricted {
+func authorizePartitions(a *permissions, image *metafsm.Image, q *kmsg.AddPartitionsToTxnRequest) restricted {
 	_, refused := split(a, toWrite, aTopic, q.Topics, func(t *kmsg.AddPartitionsToTxnRequestTopic) string { return t.Topic })
 	if len(refused) == 0 {
 		return restricted{}
@@ -33,4 +33,15 @@ func restrictPartitions(a *permissions, image *metafsm.Image, q *kmsg.AddPartiti
 		}
 	}
 	return restricted{answer: resp}
+}
+
+func (h *Handler) authorizeAddPartitionsToTxn(a *permissions, q *kmsg.AddPartitionsToTxnRequest) restricted {
+	if q.Version < brokersVersion {
+		if denied := a.requireTransaction(q.TransactionalID, q); denied.answer != nil {
+			return denied
+		}
+	} else if !a.mayToCluster(toActForCluster) {
+		return restricted{answer: failTopLevel(q, kerr.ClusterAuthorizationFailed.Code)}
+	}
+	return authorizePartitions(a, h.opts.Metadata.Image(), q)
 }

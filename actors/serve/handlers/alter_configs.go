@@ -3,13 +3,14 @@ package handlers
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/serve/audit"
 	"chronik/actors/serve/conn"
 	"chronik/cluster/topicconfig"
 )
 
 // alterConfigs serves AlterConfigs 0-2: what is given becomes all that a topic or a
 // broker sets itself.
-func (h *Handler) alterConfigs(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) alterConfigs(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.AlterConfigsRequest)
 	resp := q.ResponseKind().(*kmsg.AlterConfigsResponse)
 	resources := make([]alteration, len(q.Resources))
@@ -28,5 +29,19 @@ func (h *Handler) alterConfigs(r *conn.Request, req kmsg.Request) (kmsg.Response
 		}
 		resp.Resources = append(resp.Resources, out)
 	}
-	return resp, nil
+	return resp
+}
+
+func auditAlterConfigs(d *audit.Details, q *kmsg.AlterConfigsRequest, resp *kmsg.AlterConfigsResponse) {
+	d.ValidateOnly = q.ValidateOnly
+	for _, r := range resp.Resources {
+		d.SetResult(audit.Target{Name: r.ResourceName, Index: int32(r.ResourceType)}, r.ErrorCode)
+	}
+	for _, r := range q.Resources {
+		code := d.Code(audit.Target{Name: r.ResourceName, Index: int32(r.ResourceType)})
+		d.Setting(code, r.ResourceType, r.ResourceName, "reset", "all", nil)
+		for _, c := range r.Configs {
+			d.Setting(code, r.ResourceType, r.ResourceName, "set", c.Name, c.Value)
+		}
+	}
 }

@@ -2,10 +2,12 @@ package handlers
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/serve/audit"
 	"chronik/actors/serve/conn"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"
@@ -20,7 +22,7 @@ import (
 // is.
 //
 // Version notes: v1 can forbid that the number of replicas changes.
-func (h *Handler) alterPartitionReassignments(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) alterPartitionReassignments(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.AlterPartitionAssignmentsRequest)
 	resp := q.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	resp.AllowReplicationFactorChange = q.AllowReplicationFactorChange
@@ -28,7 +30,7 @@ func (h *Handler) alterPartitionReassignments(r *conn.Request, req kmsg.Request)
 	defer cancel()
 	if err := h.opts.Metadata.Confirm(ctx); err != nil { // this node may be behind
 		resp.ErrorCode, resp.ErrorMessage = h.count(codeOf(err)), new(err.Error())
-		return resp, nil
+		return resp
 	}
 	for i := range q.Topics {
 		out := kmsg.NewAlterPartitionAssignmentsResponseTopic()
@@ -44,7 +46,7 @@ func (h *Handler) alterPartitionReassignments(r *conn.Request, req kmsg.Request)
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	return resp, nil
+	return resp
 }
 
 // reassign is one partition's part of a request.
@@ -74,7 +76,7 @@ func (a *reassign) run(ctx context.Context) itemResult {
 		for i := 0; i < len(cmds) && done; i++ {
 			out, err := a.h.opts.Metadata.Propose(ctx, cmds[i])
 			if err != nil {
-				return itemResult{err: codeOf(err), message: err.Error()}
+				return fromError(err)
 			}
 			done = out.Code == 0
 		}
@@ -115,4 +117,34 @@ func (a *reassign) plan(image *metafsm.Image) ([]metafsm.Command, itemResult) {
 		cmds = append(cmds, &metafsm.BeginMove{Partition: p.ID, To: to, EpochBase: p.EpochBase}) // raised when it is sealed
 	}
 	return cmds, itemResult{}
+}
+
+func failAlterPartitionAssignments(q *kmsg.AlterPartitionAssignmentsRequest, code int16) kmsg.Response {
+	resp := failTopLevel(q, code).(*kmsg.AlterPartitionAssignmentsResponse)
+	for _, t := range q.Topics {
+		out := kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			out.Partitions = append(out.Partitions, kmsg.AlterPartitionAssignmentsResponseTopicPartition{Partition: p.Partition, ErrorCode: code, ErrorMessage: messageOf(code)})
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	return resp
+}
+
+func auditAlterPartitionAssignments(d *audit.Details, q *kmsg.AlterPartitionAssignmentsRequest, resp *kmsg.AlterPartitionAssignmentsResponse) {
+	d.TopLevel = resp.ErrorCode
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			d.SetResult(audit.Target{Name: t.Topic, Index: p.Partition}, p.ErrorCode)
+		}
+	}
+	for _, t := range q.Topics {
+		for _, p := range t.Partitions {
+			how := fmt.Sprint("move to nodes ", p.Replicas)
+			if p.Replicas == nil {
+				how = "cancel the move"
+			}
+			d.Add(d.Code(audit.Target{Name: t.Topic, Index: p.Partition}), "%s/%d: %s", audit.Truncate(t.Topic), p.Partition, how)
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/serve/audit"
 	"chronik/actors/serve/conn"
 	"chronik/cluster/metafsm"
 	"chronik/protocol/scram"
@@ -15,18 +16,12 @@ import (
 
 // alterUserScramCredentials serves AlterUserScramCredentials 0. Passwords arrive salted, and the
 // stored keys do not suffice to authenticate.
-func (h *Handler) alterUserScramCredentials(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) alterUserScramCredentials(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.AlterUserSCRAMCredentialsRequest)
 	resp := q.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
 	ctx, cancel := within(r, 0)
 	defer cancel()
-	var users []string
-	for i := range q.Deletions {
-		users = append(users, q.Deletions[i].Name)
-	}
-	for i := range q.Upsertions {
-		users = append(users, q.Upsertions[i].Name)
-	}
+	users := alteredUsers(q)
 	cmd := &metafsm.SetCredentials{}
 	results := make(map[string]itemResult)
 	image := h.opts.Metadata.Image()
@@ -65,7 +60,7 @@ func (h *Handler) alterUserScramCredentials(r *conn.Request, req kmsg.Request) (
 		}
 		resp.Results = append(resp.Results, out)
 	}
-	return resp, nil
+	return resp
 }
 
 func planDeletion(image *metafsm.Image, cmd *metafsm.SetCredentials, d *kmsg.AlterUserSCRAMCredentialsRequestDeletion) itemResult {
@@ -117,24 +112,39 @@ func (h *Handler) setCredentials(ctx context.Context, cmd *metafsm.SetCredential
 	seed := make([]byte, 32)
 	rand.Read(seed)
 	cmd.Seed = metafsm.Secret(seed)
-	res, err := h.opts.Metadata.Propose(ctx, cmd)
-	if err != nil {
-		return itemResult{err: codeOf(err), message: err.Error()}
-	}
-	return fromResult(&res)
+	return h.propose(ctx, cmd)
 }
 
-func refuseUsers(q *kmsg.AlterUserSCRAMCredentialsRequest, resp *kmsg.AlterUserSCRAMCredentialsResponse, code int16) {
-	var users []string
+func failAlterUserSCRAMCredentials(q *kmsg.AlterUserSCRAMCredentialsRequest, code int16) kmsg.Response {
+	resp := q.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
+	users := alteredUsers(q)
+	for _, user := range dedupe(users, itself) {
+		out := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
+		out.User, out.ErrorCode, out.ErrorMessage = user, code, messageOf(code)
+		resp.Results = append(resp.Results, out)
+	}
+	return resp
+}
+
+// alteredUsers returns the user of each item: deletions first, then upsertions.
+func alteredUsers(q *kmsg.AlterUserSCRAMCredentialsRequest) (users []string) {
 	for i := range q.Deletions {
 		users = append(users, q.Deletions[i].Name)
 	}
 	for i := range q.Upsertions {
 		users = append(users, q.Upsertions[i].Name)
 	}
-	for _, user := range dedupe(users, itself) {
-		out := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
-		out.User, out.ErrorCode, out.ErrorMessage = user, code, new(clusterDenied)
-		resp.Results = append(resp.Results, out)
+	return users
+}
+
+func auditAlterUserSCRAMCredentials(d *audit.Details, q *kmsg.AlterUserSCRAMCredentialsRequest, resp *kmsg.AlterUserSCRAMCredentialsResponse) {
+	for _, r := range resp.Results {
+		d.SetResult(audit.Target{Name: r.User}, r.ErrorCode)
+	}
+	for _, u := range q.Deletions {
+		d.Add(d.Code(audit.Target{Name: u.Name}), "delete %s for %v", u.Name, scram.Mechanism(u.Mechanism))
+	}
+	for _, u := range q.Upsertions {
+		d.Add(d.Code(audit.Target{Name: u.Name}), "set %s for %v", u.Name, scram.Mechanism(u.Mechanism))
 	}
 }

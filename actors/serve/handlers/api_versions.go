@@ -14,20 +14,20 @@ import (
 // (KIP-511), and the finalized features; v5 lets the client name the cluster
 // and node it expects (KIP-1242). Without them, as in older versions, nothing is
 // compared.
-func (h *Handler) apiVersions(_ *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) apiVersions(_ *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.ApiVersionsRequest)
 	resp := q.ResponseKind().(*kmsg.ApiVersionsResponse)
 	if q.Version >= 3 && (!validSoftwareName(q.ClientSoftwareName) || !validSoftwareName(q.ClientSoftwareVersion)) {
 		resp.ErrorCode = kerr.InvalidRequest.Code
-		return resp, nil
+		return resp
 	}
 	if kerror := h.misrouted(q); kerror != nil {
 		resp.ErrorCode = h.count(kerror)
-		return resp, nil
+		return resp
 	}
 	resp.ApiKeys = advertised()
 	h.features(resp)
-	return resp, nil
+	return resp
 }
 
 // misrouted compares the cluster and node that a client means with this one: an
@@ -88,15 +88,18 @@ func advertised() []kmsg.ApiVersionsResponseApiKey {
 	keys := make([]kmsg.ApiVersionsResponseApiKey, 0, len(table))
 	for i := range table {
 		k := kmsg.NewApiVersionsResponseApiKey()
-		k.ApiKey, k.MinVersion, k.MaxVersion = int16(table[i].Key), table[i].AdvertisedMin, table[i].Max
+		k.ApiKey, k.MinVersion, k.MaxVersion = int16(table[i].Key), table[i].Min, table[i].Max
+		if table[i].advertiseV0 {
+			k.MinVersion = 0
+		}
 		keys = append(keys, k)
 	}
 	return keys
 }
 
-// answerUnsupportedApiVersions answers a version that is too new with a v0
+// rejectApiVersions answers a version that is too new with a v0
 // body and error 35, from which the client learns what to ask instead.
-func (h *Handler) answerUnsupportedApiVersions(r *conn.Request) error {
+func (h *Handler) rejectApiVersions(r *conn.Request) error {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = kerr.UnsupportedVersion.Code
 	resp.ApiKeys = advertised()

@@ -8,7 +8,6 @@ import (
 	"chronik/actors/serve/conn"
 	"chronik/cluster/authz"
 	"chronik/cluster/metafsm"
-	"chronik/protocol"
 )
 
 // Short names for ACL operations and resource types.
@@ -53,7 +52,7 @@ type permissions struct {
 	// For logging and auditing denials.
 	h    *Handler
 	conn *conn.Conn
-	api  protocol.APIKey
+	api  *API
 }
 
 // authorizer returns the authorizer of the current policy, or nil if ACLs are not enforced.
@@ -86,7 +85,7 @@ func (h *Handler) permissionsOf(r *conn.Request) permissions {
 	}
 	return permissions{
 		authorizer: a, rules: h.opts.Metadata.Image().ACLs(), client: authz.ClientOf(r.Conn.User(), r.Conn.RemoteAddr()),
-		h: h, conn: r.Conn, api: r.Header.Key,
+		h: h, conn: r.Conn, api: h.apis[r.Header.Key].API,
 	}
 }
 
@@ -105,7 +104,7 @@ func (a *permissions) may(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name 
 	if allowed := a.sees(op, kind, name); allowed || a.h == nil {
 		return allowed
 	}
-	a.h.opts.Audit.Refused(a.conn, a.api, op, kind, name)
+	a.h.opts.Audit.Refused(a.conn, a.api.Key, &a.api.audit, op, kind, name)
 	a.h.denials.Info().Str("user", a.client.User).Stringer("host", a.client.Host).Stringer("operation", op).
 		Stringer("type", kind).Str("name", name).Msg("a client was refused by the ACLs; see chronik acl explain")
 	return false
@@ -199,12 +198,6 @@ func (h *Handler) mayUse(r *conn.Request, image *metafsm.Image, op kmsg.ACLOpera
 	return a.may(op, aTopic, text)
 }
 
-// Kafka's error messages.
-const (
-	clusterDenied = "Cluster authorization failed."
-	topicDenied   = "Topic authorization failed."
-)
-
 // deniesWhole reports whether the client lacks all cluster permissions of an API that is
 // authorized as a whole. One of them is enough.
 func (h *Handler) deniesWhole(r *conn.Request, api *API) bool {
@@ -219,3 +212,9 @@ func (h *Handler) deniesWhole(r *conn.Request, api *API) bool {
 	}
 	return !a.mayToCluster(api.Needs[0].Operation)
 }
+
+// Kafka's error messages.
+const (
+	clusterDenied = "Cluster authorization failed."
+	topicDenied   = "Topic authorization failed."
+)

@@ -53,9 +53,5 @@ func (h *Handler) alterBrokerConfig(ctx context.Context, validateOnly bool, a *a
 	if decision.Code != 0 || validateOnly {
 		return fromResult(&decision)
 	}
-	out, err := h.opts.Metadata.Propose(ctx, cmd)
-	if err != nil {
-		return itemResult{err: codeOf(err), message: err.Error()}
-	}
-	return fromResult(&out)
+	return h.propose(ctx, cmd)
 }

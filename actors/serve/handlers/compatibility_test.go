@@ -49,7 +49,7 @@ ACLs; which of them depends on what a request names.
 		for _, r := range a.Needs {
 			rights = append(rights, r.String())
 		}
-		fmt.Fprintf(&b, "| %d | %s | %d-%d | %s | %s | %s |\n", a.Key, a.Key, a.Min, a.Max, strings.Join(rights, ", "), a.LeftOut, a.Note)
+		fmt.Fprintf(&b, "| %d | %s | %d-%d | %s | %s | %s |\n", a.Key, a.Key, a.Min, a.Max, strings.Join(rights, ", "), a.Unsupported, a.Note)
 	}
 	b.WriteString(`
 Not served are:

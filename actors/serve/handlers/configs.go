@@ -87,7 +87,7 @@ func (h *Handler) alterEach(r *conn.Request, resources []alteration, validateOnl
 		case a.malformed() != "":
 			out[i] = rejection(kerr.InvalidRequest, "%s", a.malformed())
 		case unconfirmed != nil:
-			out[i] = itemResult{err: codeOf(unconfirmed), message: unconfirmed.Error()}
+			out[i] = fromError(unconfirmed)
 		case a.kind == kmsg.ConfigResourceTypeBroker:
 			out[i] = h.alterBrokerConfig(ctx, validateOnly, a)
 		default:
@@ -144,9 +144,5 @@ func (h *Handler) alterTopicConfig(ctx context.Context, validateOnly bool, a *al
 	if !changes || validateOnly {
 		return fromResult(&decision)
 	}
-	out, err := h.opts.Metadata.Propose(ctx, cmd)
-	if err != nil {
-		return itemResult{err: codeOf(err), message: err.Error()}
-	}
-	return fromResult(&out)
+	return h.propose(ctx, cmd)
 }

@@ -2,7 +2,6 @@ package handlers
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,38 +14,10 @@ import (
 // Requests that wait for an actor are answered in time even if it hangs. Those that wait on
 // their connection's goroutine have a context for that, the others a conn.Holder.
 
-const (
-	// produceGrace is how much longer than its client's timeout a produce request may take:
-	// a commit queue that gets on knows better what became of it, and looks four times a second.
-	produceGrace = 500 * time.Millisecond
-	// syncLimit is how long members may wait for the assignment that one of them makes.
-	syncLimit = time.Minute
-)
-
-// coordinated is a request that a coordinator on this node answers.
-type coordinated struct {
-	h    *Handler
-	req  kmsg.Request
-	rest restricted
-}
-
-// byCoordinator starts the timeout of a request and returns the coordinator's reply function.
-func (h *Handler) byCoordinator(r *conn.Request, req kmsg.Request, rest restricted) func(kmsg.Response) {
-	limit := requestTimeout // the coordinator itself gives up before
-	switch q := req.(type) {
-	case *kmsg.JoinGroupRequest:
-		limit += time.Duration(max(q.SessionTimeoutMillis, q.RebalanceTimeoutMillis, 0)) * time.Millisecond
-	case *kmsg.SyncGroupRequest:
-		limit = syncLimit
-	}
-	r.AnswerWithin(limit, &coordinated{h, req, rest})
-	return func(resp kmsg.Response) { h.answerCoordinated(r, rest, resp) }
-}
-
-// answerCoordinated sends a response to an authorized request, with its denied items. resp is
+// respondAuthorized sends a response to an authorized request, with its denied items. resp is
 // nil for a request type that the coordinator does not know: the connection is then closed,
 // because an empty response would report success.
-func (h *Handler) answerCoordinated(r *conn.Request, rest restricted, resp kmsg.Response) {
+func (h *Handler) respondAuthorized(r *conn.Request, rest restricted, resp kmsg.Response) {
 	if resp == nil {
 		r.Abort(&conn.ProtocolError{Err: fmt.Errorf("no coordinator serves %v", r.Header.Key)})
 		return
@@ -58,23 +29,8 @@ func (h *Handler) answerCoordinated(r *conn.Request, rest restricted, resp kmsg.
 	h.respond(r, resp)
 }
 
-// Hold implements conn.Holder.
-func (c *coordinated) Hold() bool { return true }
-
-// Late implements conn.Holder. As in Kafka, the error makes the client find the coordinator again.
-func (c *coordinated) Late(r *conn.Request) {
-	code := kerr.CoordinatorNotAvailable.Code
-	resp := groupfsm.ErrorResponse(c.req, code)
-	if resp == nil {
-		resp = txnfsm.ErrorResponse(c.req, code)
-	}
-	c.h.answerCoordinated(r, c.rest, resp)
-}
-
 // restricted is the outcome of authorizing a request to a coordinator.
 type restricted struct {
-	// undeclared is set for a request type that has no declared permission.
-	undeclared bool
 	// answer is the whole response if nothing is left for the coordinator.
 	answer kmsg.Response
 	// complete adds the denied items to a response and removes what the client may not see; nil
@@ -97,4 +53,62 @@ func (h *Handler) countCode(code int16) bool {
 		h.count(kerr.TypedErrorForCode(code))
 	}
 	return false
+}
+
+// authorize runs the authorize function of an API, unless ACLs do not apply to the client.
+func (h *Handler) authorize(r *conn.Request, api *API, req kmsg.Request) restricted {
+	if api.authorize == nil || !h.needsACLs(r.Conn) {
+		return restricted{}
+	}
+	return api.authorize(h, new(h.permissionsOf(r)), req)
+}
+
+// requireGroup denies the whole request unless the client has a permission on the group.
+func (a *permissions) requireGroup(op kmsg.ACLOperation, group string, req kmsg.Request) restricted {
+	if a.may(op, aGroup, group) {
+		return restricted{}
+	}
+	return restricted{answer: groupfsm.ErrorResponse(req, kerr.GroupAuthorizationFailed.Code)}
+}
+
+// requireTransaction denies the whole request unless the client may write with the transactional id.
+func (a *permissions) requireTransaction(id string, req kmsg.Request) restricted {
+	if a.may(toWrite, aTransaction, id) {
+		return restricted{}
+	}
+	return restricted{answer: txnfsm.ErrorResponse(req, kerr.TransactionalIDAuthorizationFailed.Code)}
+}
+
+// coordinated is an authorized request that a coordinator on this node responds to.
+type coordinated struct {
+	h    *Handler
+	api  *API
+	req  kmsg.Request
+	rest restricted
+}
+
+func (c *coordinated) toGroups(r *conn.Request) {
+	c.h.opts.Coordinators.Handle(c.req, clientOf(r), c.start(r))
+}
+
+func (c *coordinated) toTransactions(r *conn.Request) {
+	c.h.opts.Transactions.Handle(c.req, c.start(r))
+}
+
+// start starts the request's timeout and returns the coordinator's reply function.
+func (c *coordinated) start(r *conn.Request) func(kmsg.Response) {
+	limit := requestTimeout // a working coordinator times out earlier
+	if c.api.timeLimit != nil {
+		limit = c.api.timeLimit(c.req)
+	}
+	r.AnswerWithin(limit, c)
+	return func(resp kmsg.Response) { c.h.respondAuthorized(r, c.rest, resp) }
+}
+
+// Hold implements conn.Holder.
+func (c *coordinated) Hold() bool { return true }
+
+// Late implements conn.Holder. As in Kafka, the error makes the client find the coordinator again.
+func (c *coordinated) Late(r *conn.Request) {
+	c.h.respondAuthorized(r, c.rest, c.api.fail(c.req, kerr.CoordinatorNotAvailable.Code))
 }

@@ -4,13 +4,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/serve/audit"
 	"chronik/actors/serve/conn"
 	"chronik/cluster/authz"
 	"chronik/cluster/metafsm"
 )
 
 // createACLs serves CreateAcls 1-3. One that exists is a success.
-func (h *Handler) createACLs(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) createACLs(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.CreateACLsRequest)
 	resp := q.ResponseKind().(*kmsg.CreateACLsResponse)
 	ctx, cancel := within(r, 0)
@@ -43,5 +44,25 @@ func (h *Handler) createACLs(r *conn.Request, req kmsg.Request) (kmsg.Response, 
 		}
 		resp.Results = append(resp.Results, out)
 	}
-	return resp, nil
+	return resp
+}
+
+func failCreateACLs(q *kmsg.CreateACLsRequest, code int16) kmsg.Response {
+	resp := q.ResponseKind().(*kmsg.CreateACLsResponse)
+	for range q.Creations {
+		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: code, ErrorMessage: messageOf(code)})
+	}
+	return resp
+}
+
+func auditCreateACLs(d *audit.Details, q *kmsg.CreateACLsRequest, resp *kmsg.CreateACLsResponse) {
+	for _, r := range resp.Results {
+		d.SetResult(audit.Target{}, r.ErrorCode)
+	}
+	for _, c := range q.Creations {
+		d.Add(d.Code(audit.Target{}), "%s", (&authz.ACL{
+			Type: c.ResourceType, Pattern: c.ResourcePatternType, Name: c.ResourceName, Principal: c.Principal, Host: c.Host,
+			Operation: c.Operation, Permission: c.PermissionType,
+		}).Text())
+	}
 }

@@ -6,13 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/serve/audit"
 	"chronik/actors/serve/conn"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"
 )
 
 // createPartitions serves CreatePartitions 0-3.
-func (h *Handler) createPartitions(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) createPartitions(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.CreatePartitionsRequest)
 	resp := q.ResponseKind().(*kmsg.CreatePartitionsResponse)
 	ctx, cancel := within(r, q.TimeoutMillis)
@@ -45,7 +46,7 @@ func (h *Handler) createPartitions(r *conn.Request, req kmsg.Request) (kmsg.Resp
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	return resp, nil
+	return resp
 }
 
 // growTopic adds partitions until the topic has count of them.
@@ -66,4 +67,14 @@ func (h *Handler) growTopic(ctx context.Context, name string, count int32, manua
 			Topic: name, Count: count, Shards: plan.Shards, Terms: metafsm.TermsOf(image, h.opts.Leaders.Terms()),
 		}, plan.NewShards, itemResult{}
 	})
+}
+
+func auditCreatePartitions(d *audit.Details, q *kmsg.CreatePartitionsRequest, resp *kmsg.CreatePartitionsResponse) {
+	d.ValidateOnly = q.ValidateOnly
+	for _, t := range resp.Topics {
+		d.SetResult(audit.Target{Name: t.Topic}, t.ErrorCode)
+	}
+	for _, t := range q.Topics {
+		d.Add(d.Code(audit.Target{Name: t.Topic}), "%s to %d partitions", t.Topic, t.Count)
+	}
 }

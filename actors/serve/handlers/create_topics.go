@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/serve/audit"
 	"chronik/actors/serve/conn"
 	"chronik/cluster/authz"
 	"chronik/cluster/metafsm"
@@ -13,7 +14,7 @@ import (
 //
 // Version notes: v4 accepts -1 for partitions and factor, v5 answers with the
 // topic's size and configs, v7 with its id.
-func (h *Handler) createTopics(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) createTopics(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.CreateTopicsRequest)
 	resp := q.ResponseKind().(*kmsg.CreateTopicsResponse)
 	ctx, cancel := within(r, q.TimeoutMillis)
@@ -47,7 +48,7 @@ func (h *Handler) createTopics(r *conn.Request, req kmsg.Request) (kmsg.Response
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	return resp, nil
+	return resp
 }
 
 func (h *Handler) createRequested(create func(*topicSpec) itemResult, t *kmsg.CreateTopicsRequestTopic) itemResult {
@@ -95,4 +96,18 @@ func createdConfigs(t *metafsm.Topic) []kmsg.CreateTopicsResponseTopicConfig {
 		out = append(out, c)
 	}
 	return out
+}
+
+func auditCreateTopics(d *audit.Details, q *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse) {
+	d.ValidateOnly = q.ValidateOnly
+	for _, t := range resp.Topics {
+		d.SetResult(audit.Target{Name: t.Topic}, t.ErrorCode)
+	}
+	for _, t := range q.Topics {
+		code := d.Code(audit.Target{Name: t.Topic})
+		d.Add(code, "%s", t.Topic)
+		for _, c := range t.Configs {
+			d.Setting(code, kmsg.ConfigResourceTypeTopic, t.Topic, "set", c.Name, c.Value)
+		}
+	}
 }

@@ -1,11 +1,13 @@
 package handlers
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/serve/audit"
 	"chronik/actors/serve/conn"
 	"chronik/cluster/authz"
 	"chronik/cluster/metafsm"
@@ -15,7 +17,7 @@ import (
 const deletedACLsMax = 10_000
 
 // deleteACLs serves DeleteAcls 1-3: all ACLs that a filter matches go, together.
-func (h *Handler) deleteACLs(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) deleteACLs(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DeleteACLsRequest)
 	resp := q.ResponseKind().(*kmsg.DeleteACLsResponse)
 	ctx, cancel := within(r, 0)
@@ -24,7 +26,7 @@ func (h *Handler) deleteACLs(r *conn.Request, req kmsg.Request) (kmsg.Response, 
 	if !h.hasACLs() {
 		whole = rejection(kerr.SecurityDisabled, noAuthorizer)
 	} else if err := h.opts.Metadata.Confirm(ctx); err != nil { // this node may be behind
-		whole = itemResult{err: codeOf(err), message: err.Error()}
+		whole = fromError(err)
 	}
 	cmd, rules := &metafsm.AlterACLs{}, h.opts.Metadata.Image().ACLs()
 	for i := range q.Filters {
@@ -60,7 +62,7 @@ func (h *Handler) deleteACLs(r *conn.Request, req kmsg.Request) (kmsg.Response, 
 			out.ErrorCode, out.ErrorMessage = h.count(whole.err), new(whole.message)
 		}
 	}
-	return resp, nil
+	return resp
 }
 
 func filterOf(f *kmsg.DeleteACLsRequestFilter) authz.Filter {
@@ -75,4 +77,32 @@ func matching(a *authz.ACL) kmsg.DeleteACLsResponseResultMatchingACL {
 	m.ResourceType, m.ResourceName, m.ResourcePatternType = a.Type, a.Name, a.Pattern
 	m.Principal, m.Host, m.Operation, m.PermissionType = a.Principal, a.Host, a.Operation, a.Permission
 	return m
+}
+
+func failDeleteACLs(q *kmsg.DeleteACLsRequest, code int16) kmsg.Response {
+	resp := q.ResponseKind().(*kmsg.DeleteACLsResponse)
+	for range q.Filters {
+		resp.Results = append(resp.Results, kmsg.DeleteACLsResponseResult{ErrorCode: code, ErrorMessage: messageOf(code)})
+	}
+	return resp
+}
+
+// auditDeleteACLs records the deleted ACLs, and the filters that failed or matched nothing.
+func auditDeleteACLs(d *audit.Details, q *kmsg.DeleteACLsRequest, resp *kmsg.DeleteACLsResponse) {
+	for i, r := range resp.Results[:min(len(resp.Results), len(q.Filters))] {
+		for _, c := range r.MatchingACLs {
+			d.Add(cmp.Or(c.ErrorCode, r.ErrorCode), "%s", (&authz.ACL{
+				Type: c.ResourceType, Pattern: c.ResourcePatternType, Name: c.ResourceName, Principal: c.Principal, Host: c.Host,
+				Operation: c.Operation, Permission: c.PermissionType,
+			}).Text())
+		}
+		if f := &q.Filters[i]; len(r.MatchingACLs) == 0 {
+			note := ""
+			if r.ErrorCode == 0 {
+				note = " matched nothing"
+			}
+			d.Add(r.ErrorCode, "filter permission=%v principal=%s operation=%v type=%v pattern=%v name=%s host=%s%s", f.PermissionType,
+				orElse(f.Principal, "ANY"), f.Operation, f.ResourceType, f.ResourcePatternType, orElse(f.ResourceName, "ANY"), orElse(f.Host, "ANY"), note)
+		}
+	}
 }

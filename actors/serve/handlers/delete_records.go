@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/serve/audit"
 	"chronik/actors/serve/conn"
 	"chronik/actors/shards/commit"
 	"chronik/cluster/entry"
@@ -19,7 +20,7 @@ import (
 //
 // Behavior: offset -1 is the high watermark. Offsets below the log start change
 // nothing. The answer is the log start afterwards.
-func (h *Handler) deleteRecords(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) deleteRecords(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DeleteRecordsRequest)
 	resp := q.ResponseKind().(*kmsg.DeleteRecordsResponse)
 	ctx, cancel := within(r, q.TimeoutMillis)
@@ -71,7 +72,7 @@ func (h *Handler) deleteRecords(r *conn.Request, req kmsg.Request) (kmsg.Respons
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	return resp, nil
+	return resp
 }
 
 // trim is one partition's operation on its way. It is not reused: the request
@@ -129,4 +130,17 @@ func (h *Handler) trim(image *metafsm.Image, topic string, index int32, offset i
 	op.Control = entry.AdvanceLogStart{Partition: hd.ID, Offset: offset}
 	hd.Queue.Send(&op.Op)
 	return nil
+}
+
+func auditDeleteRecords(d *audit.Details, q *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteRecordsResponse) {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			d.SetResult(audit.Target{Name: t.Topic, Index: p.Partition}, p.ErrorCode)
+		}
+	}
+	for _, t := range q.Topics {
+		for _, p := range t.Partitions {
+			d.Add(d.Code(audit.Target{Name: t.Topic, Index: p.Partition}), "%s/%d below %d", audit.Truncate(t.Topic), p.Partition, p.Offset)
+		}
+	}
 }

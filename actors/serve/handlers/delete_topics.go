@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/serve/audit"
 	"chronik/actors/serve/conn"
 	"chronik/cluster/authz"
 	"chronik/cluster/metafsm"
@@ -27,7 +28,7 @@ type deletion struct {
 // names twice, even if once by name and once by id.
 //
 // Version notes: v5 adds error messages, v6 deletes by id as well.
-func (h *Handler) deleteTopics(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) deleteTopics(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DeleteTopicsRequest)
 	resp := q.ResponseKind().(*kmsg.DeleteTopicsResponse)
 	ctx, cancel := within(r, q.TimeoutMillis)
@@ -55,7 +56,7 @@ func (h *Handler) deleteTopics(r *conn.Request, req kmsg.Request) (kmsg.Response
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	return resp, nil
+	return resp
 }
 
 // resolveDeletions looks up the items of a request: by name if there is one, else by id.
@@ -152,4 +153,10 @@ func (d *deletion) unknown() itemResult {
 		return rejection(kerr.UnknownTopicOrPartition, "there is no topic '%.300s'", *d.Topic)
 	}
 	return rejection(kerr.UnknownTopicID, "there is no topic with this id")
+}
+
+func auditDeleteTopics(d *audit.Details, _ *kmsg.DeleteTopicsRequest, resp *kmsg.DeleteTopicsResponse) {
+	for _, t := range resp.Topics {
+		d.Add(t.ErrorCode, "%s", d.Topic(orElse(t.Topic, ""), t.TopicID))
+	}
 }

@@ -11,7 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/serve/conn"
+	"chronik/cluster/groupfsm"
 	"chronik/cluster/metafsm"
+	"chronik/cluster/txnfsm"
 	"chronik/protocol"
 )
 
@@ -98,7 +100,7 @@ func TestEveryAPIDeniesAPrincipalWithoutACLs(t *testing.T) {
 	full.coordinator = listSecret
 	var public []protocol.APIKey
 	for _, api := range Table() {
-		require.True(t, api.declared(), "%v: list its permissions or mark it public", api.Key)
+		require.NoError(t, api.validate())
 		if api.Public {
 			public = append(public, api.Key)
 			continue
@@ -152,26 +154,25 @@ func onlyLists(req kmsg.Request) bool {
 // neither served nor reported as a success.
 func TestUndeclaredRequestsAreRejected(t *testing.T) {
 	t.Parallel()
-	serve := func(_ *Handler, _ *conn.Request, req kmsg.Request) (kmsg.Response, error) {
-		return req.ResponseKind(), nil
-	}
+	serve := func(_ *Handler, _ *conn.Request, req kmsg.Request) kmsg.Response { return req.ResponseKind() }
+	allow := func(*Handler, *permissions, kmsg.Request) restricted { return restricted{} }
 	needs := []Permission{{toAlter, theCluster}}
 	for name, api := range map[string]API{
-		"no permission":               {sync: serve},
-		"empty list":                  {sync: serve, Needs: []Permission{}},
-		"public with permissions":     {sync: serve, Needs: needs, Public: true},
-		"no field for the error":      {sync: serve, Needs: needs, Whole: true},
-		"unknown group request":       {async: (*Handler).group, Needs: needs},
-		"unknown transaction request": {async: (*Handler).coordinate, Needs: needs},
-		"timeout of an unknown request": {Needs: needs, async: func(h *Handler, r *conn.Request, req kmsg.Request) {
-			(&coordinated{h: h, req: req}).Late(r)
-		}},
+		"no permission":                 {sync: serve},
+		"empty list":                    {sync: serve, Needs: []Permission{}},
+		"public with permissions":       {sync: serve, Needs: needs, Public: true},
+		"no field for the error":        {sync: serve, Needs: needs, Whole: true, fail: failTopLevel},
+		"unknown group request":         {forward: (*coordinated).toGroups, Needs: needs, fail: groupfsm.ErrorResponse},
+		"unknown transaction request":   {forward: (*coordinated).toTransactions, Needs: needs, fail: txnfsm.ErrorResponse},
+		"timeout of an unknown request": {forward: (*coordinated).Late, Needs: needs, authorize: allow, fail: groupfsm.ErrorResponse},
 	} {
 		n := newTestNode(t)
 		n.coordinator = listSecret
-		row := n.h.apis[protocol.DeleteRecords]
-		api.Key, api.Max, row.API = protocol.DeleteRecords, 2, &api
-		n.h.apis[protocol.DeleteRecords] = row
+		api.Key, api.Max, api.weight, api.audit, api.onTimeout = protocol.DeleteRecords, 2, weightDefault, auditDenials, handlerReports
+		if api.forward != nil {
+			api.onTimeout = failResponse
+		}
+		n.h.register(&api)
 		require.Nil(t, n.exchange(filledRequest(protocol.DeleteRecords, 2, secretID)), name)
 		require.Empty(t, n.forwarded, name)
 	}
@@ -199,7 +200,7 @@ func TestZeroRightsDenyEverything(t *testing.T) {
 	allowed, _ := split(&a, toRead, aGroup, []string{secretName}, itself)
 	require.Empty(t, allowed)
 	h := new(Handler)
-	require.NotNil(t, h.restrictGroup(&a, kmsg.NewPtrHeartbeatRequest()).answer)
-	require.NotNil(t, h.restrictTransaction(&a, kmsg.NewPtrEndTxnRequest()).answer)
-	require.NotNil(t, h.restrictTxnCommit(&a, kmsg.NewPtrTxnOffsetCommitRequest()).answer)
+	require.NotNil(t, h.authorizeHeartbeat(&a, kmsg.NewPtrHeartbeatRequest()).answer)
+	require.NotNil(t, h.authorizeEndTxn(&a, kmsg.NewPtrEndTxnRequest()).answer)
+	require.NotNil(t, h.authorizeTxnOffsetCommit(&a, kmsg.NewPtrTxnOffsetCommitRequest()).answer)
 }

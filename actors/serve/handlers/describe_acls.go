@@ -9,7 +9,7 @@ import (
 )
 
 // describeACLs serves DescribeAcls 1-3. ACLs of one resource are answered together.
-func (h *Handler) describeACLs(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) describeACLs(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DescribeACLsRequest)
 	resp := q.ResponseKind().(*kmsg.DescribeACLsResponse)
 	ctx, cancel := within(r, 0)
@@ -21,14 +21,14 @@ func (h *Handler) describeACLs(r *conn.Request, req kmsg.Request) (kmsg.Response
 	switch problem := f.Problem(); {
 	case !h.hasACLs():
 		resp.ErrorCode, resp.ErrorMessage = h.count(kerr.SecurityDisabled), new(noAuthorizer)
-		return resp, nil
+		return resp
 	case problem != "":
 		resp.ErrorCode, resp.ErrorMessage = h.count(kerr.InvalidRequest), new(problem)
-		return resp, nil
+		return resp
 	}
 	if err := h.opts.Metadata.Confirm(ctx); err != nil { // this node may be behind
 		resp.ErrorCode, resp.ErrorMessage = h.count(codeOf(err)), new(err.Error())
-		return resp, nil
+		return resp
 	}
 	var last *authz.ACL
 	for _, a := range h.opts.Metadata.Image().ACLs().All() {
@@ -46,5 +46,5 @@ func (h *Handler) describeACLs(r *conn.Request, req kmsg.Request) (kmsg.Response
 		resource := &resp.Resources[len(resp.Resources)-1]
 		resource.ACLs = append(resource.ACLs, one)
 	}
-	return resp, nil
+	return resp
 }

@@ -14,7 +14,7 @@ var quotaEntities = []string{"user", "client-id", "ip"}
 
 // describeClientQuotas serves DescribeClientQuotas 0-1 (KIP-546). There are no quotas, which is
 // what kafka-configs wants to hear before it shows users.
-func (h *Handler) describeClientQuotas(_ *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) describeClientQuotas(_ *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DescribeClientQuotasRequest)
 	resp := q.ResponseKind().(*kmsg.DescribeClientQuotasResponse)
 	for i := range q.Components {
@@ -24,12 +24,12 @@ func (h *Handler) describeClientQuotas(_ *conn.Request, req kmsg.Request) (kmsg.
 		switch {
 		case c.EntityType == "" || twice || exact != (c.Match != nil) || c.MatchType < kmsg.QuotasMatchTypeExact || c.MatchType > kmsg.QuotasMatchTypeAny:
 			resp.ErrorCode, resp.ErrorMessage = h.count(kerr.InvalidRequest), new("Each entity type is asked for once, by a name with match type 0, or with 1 or 2 and no name.")
-			return resp, nil
+			return resp
 		case !slices.Contains(quotaEntities, c.EntityType):
 			resp.ErrorCode, resp.ErrorMessage = h.count(kerr.UnsupportedVersion), new("Entity types are user, client-id and ip.")
-			return resp, nil
+			return resp
 		}
 	}
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{}
-	return resp, nil
+	return resp
 }

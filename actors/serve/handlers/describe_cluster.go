@@ -16,7 +16,7 @@ const (
 )
 
 // describeCluster serves DescribeCluster 0-2.
-func (h *Handler) describeCluster(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) describeCluster(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DescribeClusterRequest)
 	resp := q.ResponseKind().(*kmsg.DescribeClusterResponse)
 	image := h.opts.Metadata.Image()
@@ -29,7 +29,7 @@ func (h *Handler) describeCluster(r *conn.Request, req kmsg.Request) (kmsg.Respo
 		}
 		resp.ErrorCode = h.count(e)
 		resp.ErrorMessage = new("controllers have no endpoints of their own, ask for brokers")
-		return resp, nil
+		return resp
 	}
 	resp.ClusterID, resp.ControllerID = image.ClusterID(), h.controller()
 	a := h.permissionsOf(r)
@@ -47,7 +47,7 @@ func (h *Handler) describeCluster(r *conn.Request, req kmsg.Request) (kmsg.Respo
 		}
 		resp.Brokers = append(resp.Brokers, cb)
 	}
-	return resp, nil
+	return resp
 }
 
 // isUnavailable tells if a broker is fenced or, while nobody leads the metadata who would do it, out

@@ -16,7 +16,7 @@ import (
 // describeConfigs serves DescribeConfigs 1-4 for topics and brokers.
 //
 // Version notes: v1 adds synonyms, v3 types and documentation.
-func (h *Handler) describeConfigs(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) describeConfigs(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DescribeConfigsRequest)
 	resp := q.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	image := h.opts.Metadata.Image()
@@ -67,7 +67,7 @@ func (h *Handler) describeConfigs(r *conn.Request, req kmsg.Request) (kmsg.Respo
 		}
 		resp.Resources = append(resp.Resources, out)
 	}
-	return resp, nil
+	return resp
 }
 
 // describedResources returns each resource once, with all keys that are asked for.

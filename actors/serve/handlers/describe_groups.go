@@ -7,7 +7,7 @@ import (
 	"chronik/cluster/groupfsm"
 )
 
-func restrictDescribe(a *permissions, q *kmsg.DescribeGroupsRequest) restricted {
+func (*Handler) authorizeDescribeGroups(a *permissions, q *kmsg.DescribeGroupsRequest) restricted {
 	rest := *q
 	q.Groups, rest.Groups = split(a, toDescribe, aGroup, q.Groups, itself)
 	refused := groupfsm.ErrorResponse(&rest, kerr.GroupAuthorizationFailed.Code).(*kmsg.DescribeGroupsResponse)

@@ -20,7 +20,7 @@ import (
 //
 // Version notes: v3 adds a top-level error, v4 the disk's size and free space
 // (KIP-827), v5 if the directory is cordoned, which it never is.
-func (h *Handler) describeLogDirs(_ *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) describeLogDirs(_ *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DescribeLogDirsRequest)
 	resp := q.ResponseKind().(*kmsg.DescribeLogDirsResponse)
 	image := h.opts.Metadata.Image()
@@ -42,7 +42,7 @@ func (h *Handler) describeLogDirs(_ *conn.Request, req kmsg.Request) (kmsg.Respo
 		}
 	}
 	resp.Dirs = append(resp.Dirs, dir)
-	return resp, nil
+	return resp
 }
 
 // appendLogDirTopic adds the partitions of a topic that are here; only, which is sorted,

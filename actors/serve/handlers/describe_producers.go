@@ -10,7 +10,7 @@ import (
 )
 
 // describeProducers serves DescribeProducers 0 for the partitions that this node leads.
-func (h *Handler) describeProducers(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) describeProducers(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DescribeProducersRequest)
 	resp := q.ResponseKind().(*kmsg.DescribeProducersResponse)
 	a := h.permissionsOf(r)
@@ -35,7 +35,7 @@ func (h *Handler) describeProducers(r *conn.Request, req kmsg.Request) (kmsg.Res
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	return resp, nil
+	return resp
 }
 
 func (h *Handler) activeProducers(hd *partition.Handle) []kmsg.DescribeProducersResponseTopicPartitionActiveProducer {

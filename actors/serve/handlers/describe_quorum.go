@@ -27,7 +27,7 @@ const askTimeout = time.Second
 //
 // Version notes: v1 adds when a replica was heard of, v2 error messages,
 // directories (none here: the zero id) and the nodes' addresses.
-func (h *Handler) describeQuorum(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) describeQuorum(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DescribeQuorumRequest)
 	resp := q.ResponseKind().(*kmsg.DescribeQuorumResponse)
 	image := h.opts.Metadata.Image()
@@ -50,7 +50,7 @@ func (h *Handler) describeQuorum(r *conn.Request, req kmsg.Request) (kmsg.Respon
 		resp.Topics = append(resp.Topics, out)
 	}
 	if !known {
-		return resp, nil
+		return resp
 	}
 	for _, b := range image.Brokers() {
 		n := kmsg.NewDescribeQuorumResponseNode()
@@ -62,7 +62,7 @@ func (h *Handler) describeQuorum(r *conn.Request, req kmsg.Request) (kmsg.Respon
 		}
 		resp.Nodes = append(resp.Nodes, n)
 	}
-	return resp, nil
+	return resp
 }
 
 // asksForMetadata tells if a request names the one partition that there is, once.

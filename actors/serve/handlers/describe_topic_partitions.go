@@ -21,7 +21,7 @@ const partitionsPerResponse = 2000
 // the next request with. A cursor that is none of the topics asked for, or of a partition
 // below 0, is refused, and a limit below 1 is 1, as in Kafka. Eligible leader replicas are empty: a majority decides
 // who can lead.
-func (h *Handler) describeTopicPartitions(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) describeTopicPartitions(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DescribeTopicPartitionsRequest)
 	resp := q.ResponseKind().(*kmsg.DescribeTopicPartitionsResponse)
 	image := h.opts.Metadata.Image()
@@ -42,7 +42,7 @@ func (h *Handler) describeTopicPartitions(r *conn.Request, req kmsg.Request) (km
 	if q.Cursor != nil {
 		at, found := slices.BinarySearch(names, q.Cursor.Topic)
 		if !found && !all || q.Cursor.Partition < 0 {
-			return h.refuseCursor(q, resp), nil
+			return h.refuseCursor(q, resp)
 		}
 		if names = names[at:]; found {
 			first = q.Cursor.Partition
@@ -87,7 +87,7 @@ func (h *Handler) describeTopicPartitions(r *conn.Request, req kmsg.Request) (km
 		out.ErrorCode = h.count(kerr.TopicAuthorizationFailed)
 		resp.Topics = append(resp.Topics, out)
 	}
-	return resp, nil
+	return resp
 }
 
 // refuseCursor answers each topic that was asked for with an error: the response has no

@@ -9,7 +9,7 @@ import (
 	"chronik/cluster/txnfsm"
 )
 
-func restrictTransactions(a *permissions, q *kmsg.DescribeTransactionsRequest) restricted {
+func (*Handler) authorizeDescribeTransactions(a *permissions, q *kmsg.DescribeTransactionsRequest) restricted {
 	rest := *q
 	q.TransactionalIDs, rest.TransactionalIDs = split(a, toDescribe, aTransaction, q.TransactionalIDs, itself)
 	refused := txnfsm.ErrorResponse(&rest, kerr.TransactionalIDAuthorizationFailed.Code).(*kmsg.DescribeTransactionsResponse)

@@ -1,9 +1,12 @@
 package handlers
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/serve/audit"
 	"chronik/actors/serve/conn"
 	"chronik/cluster/metafsm"
 	"chronik/protocol/scram"
@@ -11,14 +14,14 @@ import (
 
 // describeUserScramCredentials serves DescribeUserScramCredentials 0 (KIP-554). It returns only
 // mechanisms and iteration counts, unless a backup requests the sealed keys with [scram.KeysTag].
-func (h *Handler) describeUserScramCredentials(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) describeUserScramCredentials(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DescribeUserSCRAMCredentialsRequest)
 	resp := q.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
 	ctx, cancel := within(r, 0)
 	defer cancel()
 	if err := h.opts.Metadata.Confirm(ctx); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = h.count(codeOf(err)), new(err.Error())
-		return resp, nil
+		return resp
 	}
 	withKeys := keysTag(&q.UnknownTags) != nil
 	if withKeys {
@@ -53,7 +56,7 @@ func (h *Handler) describeUserScramCredentials(r *conn.Request, req kmsg.Request
 		for _, c := range all {
 			add(c)
 		}
-		return resp, nil
+		return resp
 	}
 	asked := make(map[string]int, len(q.Users))
 	for _, u := range q.Users {
@@ -78,5 +81,14 @@ func (h *Handler) describeUserScramCredentials(r *conn.Request, req kmsg.Request
 			out.ErrorCode, out.ErrorMessage = h.count(kerr.ResourceNotFound), new("Attempt to describe a user credential that does not exist: "+u.Name)
 		}
 	}
-	return resp, nil
+	return resp
+}
+
+func auditDescribeUserSCRAMCredentials(d *audit.Details, _ *kmsg.DescribeUserSCRAMCredentialsRequest, resp *kmsg.DescribeUserSCRAMCredentialsResponse) {
+	// A backup receives the users' sealed keys in a tagged field.
+	if resp.UnknownTags.Len() > 0 {
+		for _, u := range resp.Results {
+			d.Add(cmp.Or(u.ErrorCode, resp.ErrorCode), "%s", u.User)
+		}
+	}
 }

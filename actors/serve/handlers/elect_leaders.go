@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -8,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/serve/audit"
 	"chronik/actors/serve/conn"
 	"chronik/cluster/metafsm"
 )
@@ -28,12 +30,12 @@ const (
 //
 // Version notes: v1 adds the type, v2 is flexible. Asked for all partitions, the
 // answer lists all topics, with the partitions that needed an election.
-func (h *Handler) electLeaders(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) electLeaders(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.ElectLeadersRequest)
 	resp := q.ResponseKind().(*kmsg.ElectLeadersResponse)
 	if q.Version >= 1 && q.ElectionType != electPreferred && q.ElectionType != electUnclean {
 		resp.ErrorCode = h.count(kerr.InvalidRequest)
-		return resp, nil
+		return resp
 	}
 	image := h.opts.Metadata.Image()
 	topics := q.Topics
@@ -68,7 +70,7 @@ func (h *Handler) electLeaders(r *conn.Request, req kmsg.Request) (kmsg.Response
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	return resp, nil
+	return resp
 }
 
 func everyPartition(image *metafsm.Image) []kmsg.ElectLeadersRequestTopic {
@@ -153,4 +155,25 @@ func (h *Handler) shardLeader(s *metafsm.Shard) int32 {
 		return node
 	}
 	return -1
+}
+
+func failElectLeaders(q *kmsg.ElectLeadersRequest, code int16) kmsg.Response {
+	resp := failTopLevel(q, code).(*kmsg.ElectLeadersResponse)
+	for _, t := range q.Topics {
+		out := kmsg.ElectLeadersResponseTopic{Topic: t.Topic}
+		for _, index := range t.Partitions {
+			out.Partitions = append(out.Partitions, kmsg.ElectLeadersResponseTopicPartition{Partition: index, ErrorCode: code, ErrorMessage: messageOf(code)})
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	return resp
+}
+
+func auditElectLeaders(d *audit.Details, _ *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersResponse) {
+	d.TopLevel = resp.ErrorCode
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			d.Add(cmp.Or(p.ErrorCode, d.TopLevel), "%s/%d", audit.Truncate(t.Topic), p.Partition)
+		}
+	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/control/leaders"
@@ -93,7 +94,7 @@ type Options struct {
 	// shard, -1 if it is not known.
 	Controller   func() int32
 	Coordinators Coordinators
-	// Transactions is nil where none are served.
+	// Transactions may be nil only if the feature level is too low for transactions.
 	Transactions Transactions
 	ProducerIDs  ProducerIDs
 	// Authorizer returns the authorizer of the current access policy. If it is nil or returns nil,
@@ -137,6 +138,7 @@ type Handler struct {
 // served is an API with its own metrics, found before a request needs them.
 type served struct {
 	*API
+	invalid  error // see API.validate
 	requests prometheus.Counter
 	failed   prometheus.Counter
 	seconds  prometheus.Observer
@@ -152,14 +154,17 @@ func New(opts Options) *Handler {
 	}
 	h.fetches.New = newFetchCall
 	for i := range table {
-		key := table[i].Key
-		name := key.String()
-		h.apis[key] = served{&table[i], h.metrics.requests.WithLabelValues(name), h.metrics.failed.WithLabelValues(name), h.metrics.seconds.WithLabelValues(name)}
+		h.register(&table[i])
 	}
 	for _, e := range clusterErrors {
 		h.metrics.errors.WithLabelValues(e.Message) // from 0, so that the first one is an increase
 	}
 	return h
+}
+
+func (h *Handler) register(api *API) {
+	m, name := h.metrics, api.Key.String()
+	h.apis[api.Key] = served{api, api.validate(), m.requests.WithLabelValues(name), m.failed.WithLabelValues(name), m.seconds.WithLabelValues(name)}
 }
 
 // Serve implements conn.Handler.
@@ -168,17 +173,16 @@ func (h *Handler) Serve(r *conn.Request) error {
 	if !ok {
 		return &conn.ProtocolError{Err: fmt.Errorf("API %v (%d) is not served", r.Header.Key, int16(r.Header.Key))}
 	}
-	if !api.declared() {
-		return undeclaredError(api.Key)
+	if api.invalid != nil {
+		return &conn.ProtocolError{Err: api.invalid}
 	}
 	api.requests.Inc()
 	r.Seconds = api.seconds
 	if r.Header.Version < api.Min || r.Header.Version > api.Max {
-		if api.Key == protocol.ApiVersions {
-			return h.answerUnsupportedApiVersions(r)
+		if api.badVersion != nil {
+			return api.badVersion(h, r)
 		}
-		return &conn.ProtocolError{Err: fmt.Errorf("%v version %d, served are %d to %d",
-			api.Key, r.Header.Version, api.Min, api.Max)}
+		return &conn.ProtocolError{Err: fmt.Errorf("%v version %d, served are %d to %d", api.Key, r.Header.Version, api.Min, api.Max)}
 	}
 	if api.raw != nil {
 		return api.raw(h, r)
@@ -187,29 +191,39 @@ func (h *Handler) Serve(r *conn.Request) error {
 	if err != nil {
 		return &conn.ProtocolError{Err: err}
 	}
-	if h.deniesWhole(r, api.API) {
-		resp := h.wholeRefusal(req)
-		if resp == nil {
-			return &conn.ProtocolError{Err: fmt.Errorf("%v is denied, and its response has no field for the error", api.Key)}
-		}
-		h.respond(r, resp)
-		return nil
-	}
-	if api.async != nil {
-		api.async(h, r, req)
-		return nil
-	}
-	resp, err := api.sync(h, r, req)
-	if err != nil {
-		return err
-	}
-	h.respond(r, resp)
+	h.dispatch(r, api.API, req)
 	return nil
+}
+
+// dispatch authorizes a decoded request, checks the feature level and runs the API's handler.
+func (h *Handler) dispatch(r *conn.Request, api *API, req kmsg.Request) {
+	if h.deniesWhole(r, api) {
+		h.respond(r, api.fail(req, h.count(kerr.ClusterAuthorizationFailed)))
+		return
+	}
+	if api.prepare != nil {
+		if resp := api.prepare(h, r, req); resp != nil {
+			h.respond(r, resp)
+			return
+		}
+	}
+	switch rest := h.authorize(r, api, req); {
+	case rest.answer != nil:
+		h.respondAuthorized(r, rest, rest.answer)
+	case api.levelError != nil && h.opts.Metadata.Image().Level() < api.Level:
+		h.respondAuthorized(r, rest, api.fail(req, api.levelError.Code))
+	case api.forward != nil:
+		api.forward(&coordinated{h, api, req, rest}, r)
+	case api.async != nil:
+		api.async(h, r, req)
+	default:
+		h.respond(r, api.sync(h, r, req))
+	}
 }
 
 // respond encodes and sends a response.
 func (h *Handler) respond(r *conn.Request, resp kmsg.Response) {
-	h.opts.Audit.Answered(r, resp)
+	h.opts.Audit.Answered(r, &h.apis[r.Header.Key].audit, resp)
 	h.answered(r, anyErrorCode(resp, isClusterFault))
 	resp.SetVersion(r.Header.Version)
 	r.Respond(protocol.AppendResponseFrame(r.Scratch(), r.Header.CorrelationID, resp))
@@ -219,6 +233,14 @@ func (h *Handler) respond(r *conn.Request, resp kmsg.Response) {
 func clientOf(r *conn.Request) Client {
 	host := r.Conn.RemoteAddr().String()
 	return Client{ID: string(r.Header.ClientID), Host: "/" + hostOnly(host)}
+}
+
+func hostOnly(addr string) string {
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		return addr
+	}
+	return host
 }
 
 const (
@@ -238,53 +260,4 @@ func within(r *conn.Request, timeoutMs int32) (context.Context, context.CancelFu
 	}
 	d = min(d, longestTimeout)
 	return context.WithTimeout(r.Conn.Context(), d)
-}
-
-type metrics struct {
-	requests *prometheus.CounterVec
-	failed   *prometheus.CounterVec
-	seconds  *prometheus.HistogramVec
-	errors   *prometheus.CounterVec
-	produced prometheus.Counter
-	produceB prometheus.Counter
-	fetchedB prometheus.Counter
-}
-
-func newMetrics(reg prometheus.Registerer) *metrics {
-	m := &metrics{
-		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: "chronik", Subsystem: "kafka", Name: "requests_total", Help: "Requests received, by API.",
-		}, []string{"api"}),
-		failed: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: "chronik", Subsystem: "kafka", Name: "failed_requests_total",
-			Help: "Requests that met an error which is the cluster's and not the client's, by API.",
-		}, []string{"api"}),
-		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Namespace: "chronik", Subsystem: "kafka", Name: "request_seconds",
-			Help:    "Time from a request's last byte to its response's, by API. Fetch, JoinGroup and SyncGroup include what they wait for.",
-			Buckets: []float64{0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10},
-		}, []string{"api"}),
-		errors: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: "chronik", Subsystem: "kafka", Name: "errors_total", Help: "Errors answered to clients, by Kafka error. One request may meet many.",
-		}, []string{"error"}),
-		produced: prometheus.NewCounter(prometheus.CounterOpts{
-			Namespace: "chronik", Subsystem: "kafka", Name: "produced_records_total", Help: "Records acknowledged to producers.",
-		}),
-		produceB: prometheus.NewCounter(prometheus.CounterOpts{
-			Namespace: "chronik", Subsystem: "kafka", Name: "produced_bytes_total", Help: "Record batch bytes acknowledged to producers.",
-		}),
-		fetchedB: prometheus.NewCounter(prometheus.CounterOpts{
-			Namespace: "chronik", Subsystem: "kafka", Name: "fetched_bytes_total", Help: "Record batch bytes sent to consumers.",
-		}),
-	}
-	reg.MustRegister(m.requests, m.failed, m.seconds, m.errors, m.produced, m.produceB, m.fetchedB)
-	return m
-}
-
-func hostOnly(addr string) string {
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		return addr
-	}
-	return host
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/serve/audit"
 	"chronik/actors/serve/conn"
 	"chronik/cluster/txnfsm"
 )
@@ -11,26 +12,26 @@ import (
 // noTransactions tells people what their program asked for.
 const noTransactions = "Transactions are not served yet: finish the upgrade of the cluster with 'chronik cluster features upgrade'."
 
-// initProducerID serves InitProducerId 0-5.
+// prepareInitProducerID serves InitProducerId, except that it leaves a request with a transactional
+// id to the coordinator. Below the feature level of transactions, such a request gets an error that
+// no client retries.
 //
-// Behavior: the coordinator of a transactional id answers. Where there are no transactions
-// yet it is refused with a code at which all clients give up at once.
-//
-// Version notes: v3 lets a producer name its present id and epoch to have the
-// epoch bumped (KIP-360); an idempotent producer gets a fresh id instead, which
-// fences nothing and breaks no rule.
-func (h *Handler) initProducerID(r *conn.Request, req kmsg.Request) {
+// Version notes: from v3 a producer may send its current id and epoch to have the epoch bumped
+// (KIP-360). An idempotent producer gets a new id instead, which fences nothing and is safe.
+func (h *Handler) prepareInitProducerID(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.InitProducerIDRequest)
 	a := h.permissionsOf(r)
 	if e := a.mayProduce(q.TransactionalID); e != nil {
-		h.respond(r, txnfsm.ErrorResponse(q, h.count(e)))
-		return
+		return txnfsm.ErrorResponse(q, h.count(e))
 	}
 	if q.TransactionalID != nil && *q.TransactionalID != "" && h.transactional() {
-		h.coordinate(r, req)
-		return
+		return nil
 	}
-	h.respond(r, h.newProducer(r, q))
+	return h.newProducer(r, q)
+}
+
+func (*Handler) authorizeInitProducerID(a *permissions, q *kmsg.InitProducerIDRequest) restricted {
+	return a.requireTransaction(*q.TransactionalID, q)
 }
 
 func (h *Handler) newProducer(r *conn.Request, q *kmsg.InitProducerIDRequest) kmsg.Response {
@@ -67,4 +68,17 @@ func (a *permissions) mayProduce(transactionalID *string) *kerr.Error {
 		return kerr.ClusterAuthorizationFailed
 	}
 	return nil
+}
+
+func auditInitProducerID(d *audit.Details, q *kmsg.InitProducerIDRequest, resp *kmsg.InitProducerIDResponse) {
+	// Operators abort a transaction by taking its id over. The coordinator then responds with
+	// CONCURRENT_TRANSACTIONS, as it does if the transaction was already ending.
+	switch code := resp.ErrorCode; {
+	case q.TransactionalID == nil:
+	case code == kerr.ConcurrentTransactions.Code:
+		d.Add(code, "abort transaction of %s", *q.TransactionalID)
+	default:
+		d.Routine = true
+		d.Add(code, "fence producers of %s", *q.TransactionalID)
+	}
 }

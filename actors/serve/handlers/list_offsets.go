@@ -51,7 +51,7 @@ func knownTimestamp(timestamp int64, version int16) bool {
 // acknowledged, or that there is no record of some time, so each shard is asked once per request if this node still leads
 // (R7). It costs a round of heartbeats to the followers and nothing on one node. A partition
 // that is named twice is refused.
-func (h *Handler) listOffsets(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) listOffsets(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.ListOffsetsRequest)
 	resp := q.ResponseKind().(*kmsg.ListOffsetsResponse)
 	image := h.opts.Metadata.Image()
@@ -92,7 +92,7 @@ func (h *Handler) listOffsets(r *conn.Request, req kmsg.Request) (kmsg.Response,
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	return resp, nil
+	return resp
 }
 
 // namedPartition is a partition as a request names it.

@@ -15,7 +15,7 @@ import (
 // Behavior: a partition is reassigned while it moves to another shard, or while
 // its shard is given other replicas. Replicas are all that have some of it or
 // shall have; adding and removing are those that come and go.
-func (h *Handler) listPartitionReassignments(_ *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) listPartitionReassignments(_ *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.ListPartitionReassignmentsRequest)
 	resp := q.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
 	image := h.opts.Metadata.Image()
@@ -45,7 +45,7 @@ func (h *Handler) listPartitionReassignments(_ *conn.Request, req kmsg.Request) 
 			list(t, asked[name])
 		}
 	}
-	return resp, nil
+	return resp
 }
 
 // reassignment returns what is changing about a partition's replicas.

@@ -26,7 +26,7 @@ func (h *Handler) metadata(r *conn.Request, req kmsg.Request) {
 		q.Topics = nil
 	}
 	a := h.permissionsOf(r)
-	hidden, missing := h.restrictMetadata(&a, q)
+	hidden, missing := h.authorizeMetadata(&a, q)
 	if len(missing) > 0 {
 		h.autoCreate(r, missing)
 	}
@@ -44,12 +44,12 @@ func (h *Handler) metadata(r *conn.Request, req kmsg.Request) {
 
 func mayCreate(q *kmsg.MetadataRequest) bool { return q.Version < 4 || q.AllowAutoTopicCreation }
 
-// restrictMetadata resolves the topics of a request on one image and removes those that the
+// authorizeMetadata resolves the topics of a request on one image and removes those that the
 // client may not describe, or would auto-create without permission. It returns their responses,
 // which do not reveal whether a name exists, and the only names that may be auto-created.
 //
 // An unknown id cannot be authorized, so it is removed too: a later image might have it.
-func (h *Handler) restrictMetadata(a *permissions, q *kmsg.MetadataRequest) (hidden []kmsg.MetadataResponseTopic, missing []string) {
+func (h *Handler) authorizeMetadata(a *permissions, q *kmsg.MetadataRequest) (hidden []kmsg.MetadataResponseTopic, missing []string) {
 	image := h.opts.Metadata.Image()
 	creates := h.opts.Config.AutoCreateTopics && mayCreate(q)
 	q.Topics, _ = splitIf(q.Topics, func(t *kmsg.MetadataRequestTopic) bool {

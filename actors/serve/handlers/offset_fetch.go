@@ -14,12 +14,12 @@ import (
 // groupsFrom is the first version of OffsetFetch that has several groups.
 const groupsFrom = 8
 
-// restrictFetch removes from an OffsetFetch the groups and topics that the client may not
+// authorizeOffsetFetch removes from an OffsetFetch the groups and topics that the client may not
 // describe. Every topic of the response is checked as well: a request may name a group several
 // times, with and without a list of topics.
-func (h *Handler) restrictFetch(a *permissions, q *kmsg.OffsetFetchRequest) restricted {
+func (h *Handler) authorizeOffsetFetch(a *permissions, q *kmsg.OffsetFetchRequest) restricted {
 	if q.Version < groupsFrom {
-		return restrictOldFetch(a, q)
+		return authorizeSingleGroupFetch(a, q)
 	}
 	rest := *q
 	q.Groups, rest.Groups = split(a, toDescribe, aGroup, q.Groups, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
@@ -66,8 +66,8 @@ func deniedOffsets(q *kmsg.OffsetFetchRequestGroupTopic, e *kerr.Error) kmsg.Off
 	return t
 }
 
-// restrictOldFetch is restrictFetch for requests that name one group.
-func restrictOldFetch(a *permissions, q *kmsg.OffsetFetchRequest) restricted {
+// authorizeSingleGroupFetch is authorizeOffsetFetch for requests that name one group.
+func authorizeSingleGroupFetch(a *permissions, q *kmsg.OffsetFetchRequest) restricted {
 	if !a.may(toDescribe, aGroup, q.Group) {
 		return restricted{answer: groupfsm.ErrorResponse(q, kerr.GroupAuthorizationFailed.Code)}
 	}

@@ -17,7 +17,7 @@ import (
 // Behavior: where the newest epoch ends is confirmed like the latest offset. A leader that
 // was replaced and does not know it would have consumers take for truncated what they have
 // read from its successor.
-func (h *Handler) offsetForLeaderEpoch(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) offsetForLeaderEpoch(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.OffsetForLeaderEpochRequest)
 	resp := q.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
 	image := h.opts.Metadata.Image()
@@ -62,7 +62,7 @@ func (h *Handler) offsetForLeaderEpoch(r *conn.Request, req kmsg.Request) (kmsg.
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	return resp, nil
+	return resp
 }
 
 // shardsOfNewest returns the shards that are asked for the end of a newest epoch.

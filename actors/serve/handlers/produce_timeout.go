@@ -2,12 +2,17 @@ package handlers
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"chronik/actors/serve/conn"
 	"chronik/protocol"
 )
+
+// produceGrace is added to the client's timeout. A working commit queue knows the real outcome and
+// checks its deadlines four times a second, so it should respond first.
+const produceGrace = 500 * time.Millisecond
 
 // Hold implements conn.Holder. Nothing of the call moves until Late lets go of it.
 func (c *produceCall) Hold() bool {

@@ -189,8 +189,8 @@ func TestDeniedTopicsAreInErrorResponses(t *testing.T) {
 	n.intercept = func(r *conn.Request) error {
 		req, err := protocol.DecodeRequest(r.Header.Key, r.Header.Version, r.Body)
 		if err == nil {
-			a := n.h.permissionsOf(r)
-			(&coordinated{n.h, req, n.h.restrictGroup(&a, req)}).Late(r)
+			api := rows[r.Header.Key]
+			(&coordinated{n.h, api, req, n.h.authorize(r, api, req)}).Late(r)
 		}
 		return err
 	}

@@ -10,8 +10,8 @@ import (
 // Logins are served before requests come here (package login). What does come is out of order:
 // the listener asks for none, or the client is in already.
 
-func (h *Handler) saslAuthenticate(_ *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) saslAuthenticate(_ *conn.Request, req kmsg.Request) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.SASLAuthenticateResponse)
 	resp.ErrorCode, resp.ErrorMessage = h.count(kerr.IllegalSaslState), new("SaslAuthenticate request received after successful authentication")
-	return resp, nil
+	return resp
 }

@@ -7,8 +7,8 @@ import (
 	"chronik/actors/serve/conn"
 )
 
-func (h *Handler) saslHandshake(_ *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) saslHandshake(_ *conn.Request, req kmsg.Request) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.SASLHandshakeResponse)
 	resp.ErrorCode = h.count(kerr.IllegalSaslState)
-	return resp, nil
+	return resp
 }

@@ -3,7 +3,6 @@ package handlers
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -35,17 +34,6 @@ type topicSpec struct {
 	assignment [][]int32 // by partition, broker ids; nil unless given
 	configs    map[string]*string
 	internal   bool
-}
-
-// itemResult is what became of a topicSpec.
-type itemResult struct {
-	err     *kerr.Error // nil for success
-	message string
-	topic   *metafsm.Topic
-}
-
-func rejection(e *kerr.Error, format string, args ...any) itemResult {
-	return itemResult{err: e, message: fmt.Sprintf(format, args...)}
 }
 
 // planAttempts bounds how often a change is planned again because the image
@@ -84,7 +72,7 @@ func (h *Handler) change(ctx context.Context, validateOnly bool,
 		switch {
 		case decided && !confirmed:
 			if err := h.opts.Metadata.Confirm(ctx); err != nil {
-				return itemResult{err: codeOf(err), message: err.Error()}
+				return fromError(err)
 			}
 			confirmed = true
 			continue
@@ -100,7 +88,7 @@ func (h *Handler) change(ctx context.Context, validateOnly bool,
 		out, err := h.opts.Metadata.Propose(ctx, cmd)
 		switch {
 		case err != nil:
-			return itemResult{err: codeOf(err), message: err.Error()}
+			return fromError(err)
 		case out.Stale:
 			continue
 		case out.Code == 0:
@@ -123,29 +111,13 @@ func (h *Handler) createShards(ctx context.Context, shards []metafsm.CreateShard
 	for i := range shards {
 		out, err := h.opts.Metadata.Propose(ctx, &shards[i])
 		if err != nil {
-			return itemResult{err: codeOf(err), message: err.Error()}
+			return fromError(err)
 		}
 		if out.Code != 0 && !out.Stale {
 			return fromResult(&out)
 		}
 	}
 	return itemResult{}
-}
-
-func placementError(err error) itemResult {
-	if p, ok := errors.AsType[*placement.Error](err); ok {
-		return itemResult{err: kerr.TypedErrorForCode(p.Code), message: p.Message}
-	}
-	return rejection(kerr.UnknownServerError, "%s", err.Error())
-}
-
-// fromResult translates the metadata machine's answer.
-func fromResult(res *metafsm.Result) itemResult {
-	out := itemResult{message: res.Message, topic: res.Topic}
-	if res.Code != 0 {
-		out.err = kerr.TypedErrorForCode(res.Code)
-	}
-	return out
 }
 
 // planTopic turns a spec into a command on an image.

@@ -8,12 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/runtime"
-	"chronik/actors/serve/conn"
 	"chronik/actors/shards/partition"
 	"chronik/cluster/entry"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/shardfsm"
-	"chronik/cluster/txnfsm"
 )
 
 // Transactions is what handlers need of transactions.
@@ -37,22 +35,6 @@ type Transactions interface {
 // transactional tells if transactions are served: the cluster's level decides.
 func (h *Handler) transactional() bool {
 	return h.opts.Transactions != nil && h.opts.Metadata.Image().Level() >= shardfsm.TxnLevel
-}
-
-// coordinate serves what a transaction's coordinator answers: InitProducerId 0-5,
-// AddPartitionsToTxn 0-5, AddOffsetsToTxn 0-4, EndTxn 0-5, DescribeTransactions 0 and
-// ListTransactions 0-2.
-func (h *Handler) coordinate(r *conn.Request, req kmsg.Request) {
-	a := h.permissionsOf(r)
-	rest := h.restrictTransaction(&a, req)
-	if h.finished(r, rest) {
-		return
-	}
-	if !h.transactional() {
-		h.answerCoordinated(r, rest, txnfsm.ErrorResponse(req, kerr.ClusterAuthorizationFailed.Code))
-		return
-	}
-	h.opts.Transactions.Handle(req, h.byCoordinator(r, req, rest))
 }
 
 // Versions from which the broker adds partitions to transactions itself (KIP-890), and from

@@ -10,11 +10,9 @@ import (
 	"chronik/cluster/groupfsm"
 )
 
-// restrictTxnCommit removes from a TxnOffsetCommit the topics that the client may not read.
-func (h *Handler) restrictTxnCommit(a *permissions, q *kmsg.TxnOffsetCommitRequest) restricted {
+// authorizeTxnOffsetCommit removes from a TxnOffsetCommit the topics that the client may not read.
+func (h *Handler) authorizeTxnOffsetCommit(a *permissions, q *kmsg.TxnOffsetCommitRequest) restricted {
 	switch {
-	case a.unrestricted:
-		return restricted{}
 	case !a.may(toWrite, aTransaction, q.TransactionalID):
 		return restricted{answer: groupfsm.ErrorResponse(q, kerr.TransactionalIDAuthorizationFailed.Code)}
 	case !a.may(toRead, aGroup, q.Group):
@@ -36,31 +34,20 @@ func (h *Handler) restrictTxnCommit(a *permissions, q *kmsg.TxnOffsetCommitReque
 	return addTo(denied, len(q.Topics) == 0, func(r *kmsg.TxnOffsetCommitResponse) { r.Topics = append(r.Topics, denied.Topics...) })
 }
 
-// txnOffsetCommit serves TxnOffsetCommit 0-6: the partition that holds the group's offsets
-// becomes part of the transaction like any other.
+// txnOffsetCommit serves TxnOffsetCommit. The partition that holds the group's offsets joins the
+// transaction like any other partition.
 //
-// Version notes: v3 names the member (KIP-447), v5 needs no AddOffsetsToTxn before (KIP-890).
-func (h *Handler) txnOffsetCommit(r *conn.Request, req kmsg.Request) {
-	q := req.(*kmsg.TxnOffsetCommitRequest)
-	a := h.permissionsOf(r)
-	rest := h.restrictTxnCommit(&a, q)
-	if h.finished(r, rest) {
-		return
-	}
-	client := clientOf(r)
-	code := kerr.ClusterAuthorizationFailed.Code
-	switch {
-	case !h.transactional():
-	case q.Group == "":
-		code = kerr.InvalidGroupID.Code
-	default:
-		client.Guard, code = h.verifyOffsets(r.Conn.Context(), q)
+// Version notes: v3 names the member (KIP-447); v5 needs no preceding AddOffsetsToTxn (KIP-890).
+func (c *coordinated) txnOffsetCommit(r *conn.Request) {
+	q, client, code := c.req.(*kmsg.TxnOffsetCommitRequest), clientOf(r), kerr.InvalidGroupID.Code
+	if q.Group != "" {
+		client.Guard, code = c.h.verifyOffsets(r.Conn.Context(), q)
 	}
 	if code != 0 {
-		h.answerCoordinated(r, rest, groupfsm.ErrorResponse(q, code))
+		c.h.respondAuthorized(r, c.rest, c.api.fail(q, code))
 		return
 	}
-	h.opts.Coordinators.Handle(q, client, h.byCoordinator(r, q, rest))
+	c.h.opts.Coordinators.Handle(q, client, c.start(r))
 }
 
 func (h *Handler) verifyOffsets(ctx context.Context, q *kmsg.TxnOffsetCommitRequest) (guard uint64, code int16) {

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/serve/audit"
 	"chronik/actors/serve/conn"
 	"chronik/cluster/entry"
 	"chronik/cluster/metafsm"
@@ -13,7 +14,7 @@ import (
 
 // writeTxnMarkers serves WriteTxnMarkers 1-2, by which admins end transactions that hang. The
 // coordinators here write markers on their own way.
-func (h *Handler) writeTxnMarkers(r *conn.Request, req kmsg.Request) (kmsg.Response, error) {
+func (h *Handler) writeTxnMarkers(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.WriteTxnMarkersRequest)
 	resp := q.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
 	ctx, cancel := within(r, 0)
@@ -35,14 +36,12 @@ func (h *Handler) writeTxnMarkers(r *conn.Request, req kmsg.Request) (kmsg.Respo
 		}
 		resp.Markers = append(resp.Markers, out)
 	}
-	return resp, nil
+	return resp
 }
 
 func (h *Handler) writeMarker(ctx context.Context, t *metafsm.Topic, index int32, m *kmsg.WriteTxnMarkersRequestMarker) *kerr.Error {
 	hd, _, _, kerror := h.find(t, index)
 	switch {
-	case !h.transactional():
-		return kerr.ClusterAuthorizationFailed
 	case kerror != nil:
 		return kerror
 	case m.ProducerID < 0 || m.ProducerEpoch < 0 || m.CoordinatorEpoch < 0:
@@ -57,7 +56,8 @@ func (h *Handler) writeMarker(ctx context.Context, t *metafsm.Topic, index int32
 	return codeOfResult(codes[0])
 }
 
-func refuseMarkers(q *kmsg.WriteTxnMarkersRequest, resp *kmsg.WriteTxnMarkersResponse, code int16) {
+func failWriteTxnMarkers(q *kmsg.WriteTxnMarkersRequest, code int16) kmsg.Response {
+	resp := q.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
 	for i := range q.Markers {
 		out := kmsg.NewWriteTxnMarkersResponseMarker()
 		out.ProducerID = q.Markers[i].ProducerID
@@ -72,5 +72,27 @@ func refuseMarkers(q *kmsg.WriteTxnMarkersRequest, resp *kmsg.WriteTxnMarkersRes
 			out.Topics = append(out.Topics, t)
 		}
 		resp.Markers = append(resp.Markers, out)
+	}
+	return resp
+}
+
+func auditWriteTxnMarkers(d *audit.Details, q *kmsg.WriteTxnMarkersRequest, resp *kmsg.WriteTxnMarkersResponse) {
+	for _, m := range resp.Markers {
+		for _, t := range m.Topics {
+			for _, p := range t.Partitions {
+				d.SetResult(audit.Target{Name: t.Topic, Index: p.Partition, ID: m.ProducerID}, p.ErrorCode)
+			}
+		}
+	}
+	for _, m := range q.Markers {
+		verb := "abort"
+		if m.Committed {
+			verb = "commit"
+		}
+		for _, t := range m.Topics {
+			for _, p := range t.Partitions {
+				d.Add(d.Code(audit.Target{Name: t.Topic, Index: p, ID: m.ProducerID}), "%s/%d: %s transaction of producer %d", audit.Truncate(t.Topic), p, verb, m.ProducerID)
+			}
+		}
 	}
 }

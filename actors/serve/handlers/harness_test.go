@@ -54,11 +54,16 @@ const testShard = 2
 
 func newTestNode(t *testing.T, acls ...authz.ACL) *testNode {
 	t.Helper()
+	return newTestNodeAt(t, 3, acls...)
+}
+
+func newTestNodeAt(t *testing.T, level uint32, acls ...authz.ACL) *testNode {
+	t.Helper()
 	n := &testNode{t: t, machine: metafsm.New()}
 	for _, cmd := range []metafsm.Command{
 		&metafsm.InitCluster{ClusterID: "c", MetaShard: 1, Members: []metafsm.Member{{Name: "a", ReplicaID: 1}}},
 		&metafsm.RegisterBroker{Name: "a", BootEpoch: 1, MaxLevel: metafsm.MaxLevel, Listeners: []metafsm.Listener{{Name: "test", Host: "127.0.0.1", Port: 1}}},
-		&metafsm.SetLevel{Level: 3},
+		&metafsm.SetLevel{Level: level},
 		&metafsm.CreateShard{ID: testShard, ShardKind: metafsm.Data, Nodes: []int32{1}},
 	} {
 		n.must(cmd)

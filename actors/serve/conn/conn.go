@@ -171,6 +171,10 @@ func (c *Conn) logEnd(err error) {
 	case err == nil, errors.Is(err, io.EOF), errors.Is(err, context.Canceled), errors.Is(err, net.ErrClosed):
 	case isProtocolError(err):
 		c.srv.metrics.violations.Inc()
+		if unsupported, ok := errors.AsType[*unsupportedError](err); ok {
+			unsupported.log(&c.log)
+			return
+		}
 		c.log.Warn().Err(err).Msg("connection closed: protocol violation")
 	case isRefusal(err):
 		c.srv.metrics.unwanted.Inc()

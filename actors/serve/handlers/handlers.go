@@ -2,7 +2,6 @@ package handlers
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -171,7 +170,7 @@ func (h *Handler) register(api *API) {
 func (h *Handler) Serve(r *conn.Request) error {
 	api, ok := h.apis[r.Header.Key]
 	if !ok {
-		return &conn.ProtocolError{Err: fmt.Errorf("API %v (%d) is not served", r.Header.Key, int16(r.Header.Key))}
+		return r.UnsupportedAPI()
 	}
 	if api.invalid != nil {
 		return &conn.ProtocolError{Err: api.invalid}
@@ -182,7 +181,7 @@ func (h *Handler) Serve(r *conn.Request) error {
 		if api.badVersion != nil {
 			return api.badVersion(h, r)
 		}
-		return &conn.ProtocolError{Err: fmt.Errorf("%v version %d, served are %d to %d", api.Key, r.Header.Version, api.Min, api.Max)}
+		return r.UnsupportedVersion(api.Min, api.Max)
 	}
 	if api.raw != nil {
 		return api.raw(h, r)

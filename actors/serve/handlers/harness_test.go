@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -34,6 +35,7 @@ type testNode struct {
 	t    *testing.T
 	h    *Handler
 	addr string
+	log  []byte // of the listener; guarded by mu
 
 	mu        sync.Mutex
 	machine   *metafsm.Machine
@@ -82,7 +84,7 @@ func newTestNodeAt(t *testing.T, level uint32, acls ...authz.ACL) *testNode {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	n.addr = ln.Addr().String()
-	s := conn.NewServer(conn.Options{Name: "test"}, ln, n, conn.NewBudget(1<<20, 100), conn.NewMetrics(prometheus.NewRegistry()))
+	s := conn.NewServer(conn.Options{Name: "test", Logger: zerolog.New(testLog{n}).Level(zerolog.WarnLevel)}, ln, n, conn.NewBudget(1<<20, 100), conn.NewMetrics(prometheus.NewRegistry()))
 	served := make(chan error, 1)
 	go func() { served <- s.Serve() }()
 	t.Cleanup(func() {
@@ -125,6 +127,13 @@ func (n *testNode) with(f func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	f()
+}
+
+type testLog struct{ n *testNode }
+
+func (l testLog) Write(p []byte) (int, error) {
+	l.n.with(func() { l.n.log = append(l.n.log, p...) })
+	return len(p), nil
 }
 
 func (n *testNode) access() {
@@ -197,7 +206,7 @@ func (n *testNode) exchange(req kmsg.Request) kmsg.Response {
 	require.NoError(t, err)
 	defer nc.Close()
 	require.NoError(t, nc.SetDeadline(time.Now().Add(tier.Timeout)))
-	_, err = nc.Write(new(kmsg.RequestFormatter).AppendRequest(nil, req, 1))
+	_, err = nc.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("test-client")).AppendRequest(nil, req, 1))
 	require.NoError(t, err)
 	var size [4]byte
 	if _, err = io.ReadFull(nc, size[:]); err != nil {

@@ -219,7 +219,7 @@ func (g *Gate) answerHandshake(r *conn.Request, e *kerr.Error) error {
 
 func decode[T kmsg.Request](r *conn.Request) (req T, err error) {
 	if r.Header.Version < 0 || r.Header.Version > req.MaxVersion() {
-		return req, &conn.ProtocolError{Err: fmt.Errorf("%v version %d, served are 0 to %d", r.Header.Key, r.Header.Version, req.MaxVersion())}
+		return req, r.UnsupportedVersion(0, req.MaxVersion())
 	}
 	decoded, err := protocol.DecodeRequest(r.Header.Key, r.Header.Version, r.Body)
 	if err != nil {

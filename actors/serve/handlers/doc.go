@@ -1,12 +1,10 @@
-// Package handlers speaks Kafka: one file per API.
+// Package handlers implements the Kafka APIs, one file per API.
 //
-// [Table] is the only list of what is served. ApiVersions advertises it and
-// COMPATIBILITY.md is generated from it, so neither can promise more than
-// there is. A handler reads published state (metadata images, partition views,
-// roles) on the connection's goroutine and changes state only through messages
-// to the actors that own it. It answers from the outcome it was given; the
-// total function in errors.go maps every error to a Kafka code, and an error
-// it does not know is UNKNOWN_SERVER_ERROR, never success.
+// [Table] is the only list of supported APIs. A row holds an API's versions, feature level,
+// permissions, memory weight, audit policy and its response to a timeout or denial. The
+// ApiVersions response and docs/reference/compatibility.md are derived from the table.
+//
+// A handler reads published state (metadata images, partition views, roles) on the connection's
+// goroutine. It changes state only by sending messages to the actors that own it. errors.go maps
+// every error to a Kafka error code; an unknown error becomes UNKNOWN_SERVER_ERROR, never success.
 package handlers
-
-//go:generate go test -run TestCompatibilityIsGenerated -update .

@@ -89,14 +89,18 @@ const (
 	UnregisterController                  APIKey = 94
 )
 
+// ApiVersionsMax is the newest supported version of ApiVersions. The API table and the SASL gate,
+// which lets that request through before authentication, share it.
+const ApiVersionsMax = 5
+
 // controlledShutdown is the one API that had header version 0.
 const controlledShutdown APIKey = 7
 
 // notFlexible marks an API without flexible versions.
 const notFlexible = -1
 
-// apiFact is what the wire format needs to know of an API. What is served, and in
-// which range, is decided by the handlers.
+// apiFact holds the wire format properties of an API. Package handlers decides which APIs and
+// versions are supported.
 type apiFact struct {
 	name string
 	// flexibleFrom is the first version with compact types and tagged fields

@@ -8,15 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// CutRequest reads a request that is too long to be taken, header included, and returns
-// it without its records, which are null then: enough to tell the client. Only Produce has
-// records; other requests, and those that are longer than most bytes without them, are a
-// [*DecodeError]. src must end with the request.
+// CutRequest reads an oversized request, including its header, and returns it with null records.
+// That is enough to send the client an error. It returns a [*DecodeError] for APIs other than
+// Produce, and if the result exceeds most bytes. src must end with the request.
 func CutRequest(src *bufio.Reader, most int) ([]byte, error) {
 	c := cutter{src: src, most: most}
 	key, version := APIKey(c.int16()), c.int16()
 	if key != Produce || version < ProduceMinVersion || version > ProduceMaxVersion {
-		return nil, &DecodeError{Key: key, Version: version, Field: "request that is too long"}
+		return nil, &DecodeError{Key: key, Version: version, Field: "oversized request"}
 	}
 	c.flexible = key.Flexible(version)
 	c.copy(4) // correlation id
@@ -50,13 +49,13 @@ func CutRequest(src *bufio.Reader, most int) ([]byte, error) {
 		return nil, err
 	}
 	if c.bad {
-		return nil, &DecodeError{Key: key, Version: version, Field: "request that is too long"}
+		return nil, &DecodeError{Key: key, Version: version, Field: "oversized request"}
 	}
 	return c.out, nil
 }
 
-// cutter copies a request from a stream, apart from what is skipped. As with reader, the
-// first value that does not fit sets bad, and all that follow are zero.
+// cutter copies a request from a stream, except for skipped parts. As with reader, the first value
+// that does not fit sets bad, and all later ones are zero.
 type cutter struct {
 	src      *bufio.Reader
 	out      []byte
@@ -106,8 +105,8 @@ func (c *cutter) uvarint() uint32 {
 	return 0
 }
 
-// length takes the length of a string, an array or bytes, which has so many bytes where it is
-// no varint. Null is -1.
+// length copies and returns the length of a string, array or byte field. size is its width in
+// non-flexible versions. Null is -1.
 func (c *cutter) length(size int) int {
 	if c.flexible {
 		return int(c.uvarint()) - 1

@@ -5,16 +5,16 @@ import (
 	"fmt"
 )
 
-// ErrMalformed means that a request cannot be decoded. Kafka closes the connection
-// then. The error returned is a [*DecodeError].
+// ErrMalformed means that a request cannot be decoded. Kafka then closes the connection. The
+// concrete error is a [*DecodeError].
 var ErrMalformed = errors.New("malformed request")
 
-// ErrUnsupportedVersion means that this package has no codec for the version; the
-// answer is UNSUPPORTED_VERSION. The error returned is a [*VersionError].
+// ErrUnsupportedVersion means that this package has no codec for the version. The concrete error is
+// a [*VersionError].
 var ErrUnsupportedVersion = errors.New("unsupported version")
 
 // ErrResponseTooLarge means that a response does not fit the 31 bits of its frame size.
-var ErrResponseTooLarge = errors.New("response is larger than a frame can be")
+var ErrResponseTooLarge = errors.New("response exceeds the maximum frame size")
 
 // DecodeError is an [ErrMalformed] that names what could not be read.
 type DecodeError struct {
@@ -32,7 +32,7 @@ func (e *DecodeError) Error() string {
 // Is makes errors.Is(err, ErrMalformed) true.
 func (e *DecodeError) Is(target error) bool { return target == ErrMalformed }
 
-// VersionError is an [ErrUnsupportedVersion] with its numbers.
+// VersionError is an [ErrUnsupportedVersion] with the API and version.
 type VersionError struct {
 	Key     APIKey
 	Version int16

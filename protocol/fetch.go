@@ -25,9 +25,8 @@ const (
 	fetchHighMarkFrom     = 18 // KIP-1166
 )
 
-// FetchRequest is a decoded request. All slices alias the body it was decoded from;
-// the struct may be reused, which ends the life of what it held. Fields that a
-// version does not have hold Kafka's defaults.
+// FetchRequest is a decoded request. All slices alias the request body. Reusing the struct
+// invalidates its previous content. Fields that a version lacks hold Kafka's defaults.
 type FetchRequest struct {
 	Version int16
 	// ClusterID is a tag of Raft clients, nil when absent or null.
@@ -143,7 +142,7 @@ func (dst *FetchRequest) reset(version int16) {
 	}
 }
 
-// fetchTopicMinSize is the least that a topic or a forgotten topic takes.
+// fetchTopicMinSize returns the smallest encoding of a topic or forgotten topic.
 func fetchTopicMinSize(version int16) int {
 	switch {
 	case version >= fetchTopicIDsFrom:
@@ -155,7 +154,7 @@ func fetchTopicMinSize(version int16) int {
 	}
 }
 
-// fetchPartitionMinSize is the least that a partition takes.
+// fetchPartitionMinSize returns the smallest encoding of a partition.
 func fetchPartitionMinSize(version int16) int {
 	size := 4 + 8 + 4
 	if version >= fetchLogStartFrom {

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// FetchResponse is the answer to a [FetchRequest]; it may be reused.
+// FetchResponse is the response to a [FetchRequest]. It may be reused.
 type FetchResponse struct {
 	ThrottleMs int32
 	// ErrorCode is for the whole request, such as FETCH_SESSION_ID_NOT_FOUND; sent
@@ -19,15 +19,15 @@ type FetchResponse struct {
 	NodeEndpoints []NodeEndpoint
 }
 
-// FetchTopicResponse answers for one topic, by Name below version 13, by ID from
-// then on.
+// FetchTopicResponse is the result for one topic, identified by Name below version 13 and by ID
+// from then on.
 type FetchTopicResponse struct {
 	Name       []byte
 	ID         [16]byte
 	Partitions []FetchPartitionResponse
 }
 
-// FetchPartitionResponse answers for one partition.
+// FetchPartitionResponse is the result for one partition.
 type FetchPartitionResponse struct {
 	Index     int32
 	ErrorCode int16
@@ -77,10 +77,9 @@ type recordCut struct {
 	records [][]byte
 }
 
-// Encode returns the whole frame: size, header, body. Callers that pass the result
-// to net.Buffers.WriteTo lose its elements, which is allowed. version must be one
-// that [DecodeFetchRequest] took. The error is [ErrResponseTooLarge]; callers avoid
-// it by bounding the bytes they fetch.
+// Encode returns the whole frame: size, header and body. The caller may pass it to
+// net.Buffers.WriteTo, which consumes it. version must be one that [DecodeFetchRequest] accepts.
+// The only error is [ErrResponseTooLarge], which callers avoid by bounding the bytes fetched.
 func (e *FetchResponseEncoder) Encode(correlationID int32, version int16, resp *FetchResponse) ([][]byte, error) {
 	e.Reset()
 	flexible := Fetch.Flexible(version)
@@ -160,8 +159,8 @@ func (e *FetchResponseEncoder) partitionHead(version int16, p *FetchPartitionRes
 	e.head = dst
 }
 
-// records writes the length and notes where the slices go. No records are empty
-// bytes, never null: old clients do not take null.
+// records writes the length and records where the slices belong. An empty set is encoded as empty
+// bytes, because old clients reject null.
 func (e *FetchResponseEncoder) records(records [][]byte, flexible bool) bool {
 	size := 0
 	for _, r := range records {

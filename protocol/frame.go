@@ -10,7 +10,7 @@ import "encoding/binary"
 //	+-----------+---------------------------+
 const frameSizeLen = 4
 
-// BeginFrame appends room for a frame's size to dst; [EndFrame] fills it.
+// BeginFrame appends a placeholder for the frame's size to dst. [EndFrame] fills it in.
 func BeginFrame(dst []byte) (out []byte, start int) {
 	return append(dst, 0, 0, 0, 0), len(dst)
 }

@@ -7,13 +7,12 @@ import (
 
 //go:generate go run ./internal/guardgen guard_gen.go
 
-// Why there is a guard. kmsg believes the counts in a request: an array of n
-// elements is allocated as soon as n bytes are left, although an element may be 100
-// bytes in memory, again at every level of nesting; and a count of tagged fields
-// keeps it looping 2^32 times after the bytes have ended. So a frame of some bytes
-// could cost minutes of CPU and a frame of megabytes gigabytes of memory. CheckRequest walks the
-// body by the request's schema first, without allocation, and refuses any count
-// that the bytes left cannot hold at the smallest encoding of an element.
+// The guard exists because kmsg trusts the counts in a request. It allocates an array of n elements
+// if n bytes remain, although an element may take 100 bytes in memory, and does so at every level
+// of nesting. A count of tagged fields can make it loop 2^32 times past the end of the input. A
+// tiny frame could thus cost minutes of CPU time, and a frame of megabytes could take gigabytes.
+// CheckRequest first walks the body by its schema, without allocating, and rejects any count that
+// the remaining bytes cannot hold.
 
 // kind is the shape of a value on the wire.
 type kind uint8
@@ -173,7 +172,7 @@ func (g *guard) tags() bool {
 	return !g.r.bad
 }
 
-// minSize returns the least bytes that a value can take in this version.
+// minSize returns the smallest encoding of a value in this version.
 func (g *guard) minSize(t *wireType) int {
 	switch t.kind {
 	case kindFixed:

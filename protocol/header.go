@@ -18,12 +18,10 @@ type RequestHeader struct {
 	ClientID []byte
 }
 
-// ParseRequestHeader splits a frame into header and body. Which header version
-// comes is decided by key and version. For a key that is not in the table, and for
-// versions above the ones known, the error is nil: the caller must look at Key and
-// Version before it decodes the body (ApiVersions has its own answer to that). The
-// error is a [*DecodeError]; CorrelationID is right then if the frame held it.
-// It does not allocate.
+// ParseRequestHeader splits a frame into header and body, without allocating. Key and version
+// determine the header version. An unknown key or version is not an error, so the caller must check
+// both before it decodes the body. The error is a [*DecodeError]; CorrelationID is still valid if
+// the frame contained it.
 func ParseRequestHeader(frame []byte) (h RequestHeader, body []byte, err error) {
 	r := reader{src: frame}
 	h.Key = APIKey(r.int16())

@@ -2,8 +2,8 @@
 
 package protocol
 
-// poison overwrites released memory, so that a use after release shows up as wrong
-// bytes at once instead of as rare corruption.
+// poison overwrites released memory, so that a use after release fails immediately instead of
+// causing rare corruption.
 func poison(b []byte) {
 	for i := range b {
 		b[i] = 0xdb

@@ -21,7 +21,7 @@ type BufferPool struct {
 	classes [frameClasses]sync.Pool
 }
 
-// Frame is a buffer that has one owner, who releases it once, from any goroutine.
+// Frame is a buffer with one owner, which releases it once, from any goroutine.
 type Frame struct {
 	data     []byte
 	pool     *sync.Pool // nil for frames beyond the largest class

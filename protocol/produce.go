@@ -16,13 +16,13 @@ const (
 	maxKeptElements = 16 << 10
 )
 
-// ProduceRequest is a decoded request. All slices alias the body it was decoded
-// from; the struct may be reused, which ends the life of what Topics held.
+// ProduceRequest is a decoded request. All slices alias the request body. Reusing the struct
+// invalidates the previous Topics.
 type ProduceRequest struct {
 	Version int16
 	// TransactionalID is nil when null: no transaction (KIP-98).
 	TransactionalID []byte
-	// Acks is 0 (no answer), 1 or -1 (all); other values are INVALID_REQUIRED_ACKS.
+	// Acks is 0 (no response), 1 or -1 (all). Other values are INVALID_REQUIRED_ACKS.
 	Acks int16
 	// TimeoutMs is how long the client waits for the acks.
 	TimeoutMs int32
@@ -39,7 +39,7 @@ type ProduceTopic struct {
 	Partitions []ProducePartition
 }
 
-// ProducePartition is what is to be appended to one partition.
+// ProducePartition holds the records to append to one partition.
 type ProducePartition struct {
 	Index int32
 	// Records are the bytes of one record batch, unchecked; nil when null.
@@ -84,8 +84,8 @@ func (dst *ProduceRequest) Forget() {
 	dst.partitions = reuse(dst.partitions)
 }
 
-// produceTopicMinSize is the least that a topic takes: name or id, partition
-// count, tag count.
+// produceTopicMinSize returns the smallest encoding of a topic: name or id, partition count and tag
+// count.
 func produceTopicMinSize(version int16) int {
 	switch {
 	case version >= topicIDsFromProduce:
@@ -97,8 +97,8 @@ func produceTopicMinSize(version int16) int {
 	}
 }
 
-// topic decodes one topic. Its partitions are a part of dst.partitions: if that
-// grows, earlier topics keep the old array, which stays right.
+// topic decodes one topic. Its partitions are a slice of dst.partitions. If that grows, earlier
+// topics keep the old array, which remains valid.
 func (dst *ProduceRequest) topic(r *reader, flexible bool) {
 	var t ProduceTopic
 	if dst.Version >= topicIDsFromProduce {

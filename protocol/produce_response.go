@@ -9,7 +9,7 @@ const (
 	produceLeaderFrom       = 10 // KIP-951: CurrentLeader and NodeEndpoints
 )
 
-// ProduceResponse is the answer to a [ProduceRequest]; it may be reused.
+// ProduceResponse is the response to a [ProduceRequest]. It may be reused.
 type ProduceResponse struct {
 	Topics     []ProduceTopicResponse
 	ThrottleMs int32
@@ -18,15 +18,15 @@ type ProduceResponse struct {
 	NodeEndpoints []NodeEndpoint
 }
 
-// ProduceTopicResponse answers for one topic, by Name below version 13, by ID from
-// then on.
+// ProduceTopicResponse is the result for one topic, identified by Name below version 13 and by ID
+// from then on.
 type ProduceTopicResponse struct {
 	Name       []byte
 	ID         [16]byte
 	Partitions []ProducePartitionResponse
 }
 
-// ProducePartitionResponse answers for one partition.
+// ProducePartitionResponse is the result for one partition.
 type ProducePartitionResponse struct {
 	Index     int32
 	ErrorCode int16
@@ -43,7 +43,7 @@ type ProducePartitionResponse struct {
 	CurrentLeader *LeaderIDAndEpoch
 }
 
-// RecordError names one record of a refused batch (KIP-467).
+// RecordError names one record of a rejected batch (KIP-467).
 type RecordError struct {
 	// BatchIndex is the index of the record inside its batch.
 	BatchIndex int32
@@ -51,7 +51,7 @@ type RecordError struct {
 	Message string
 }
 
-// LeaderIDAndEpoch tells a client where to go, without a Metadata request (KIP-951).
+// LeaderIDAndEpoch names the current leader, which saves the client a Metadata request (KIP-951).
 type LeaderIDAndEpoch struct {
 	LeaderID    int32
 	LeaderEpoch int32

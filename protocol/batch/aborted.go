@@ -21,16 +21,16 @@ func AbortedIn(dst, rows []AbortedTxn, from, to int64) []AbortedTxn {
 			dst = append(dst, row)
 		}
 		if row.LastStable >= to {
-			break // whatever was aborted later began at or above to
+			break // transactions that were aborted later began at or above to
 		}
 	}
 	return dst
 }
 
-// AbortedWithin returns those of rows (ordered by LastOffset) that have records in bufs, which
-// hold whole batches. Compaction removes the records of aborted transactions, and later their
-// markers: without its marker a reader would take a row to be about all that the producer
-// wrote since. It changes rows.
+// AbortedWithin returns the rows (ordered by LastOffset) that have records in bufs, which hold
+// whole batches. It modifies rows. Compaction removes the records of aborted transactions, and
+// later their markers. Without the marker, a reader would apply a row to everything that the
+// producer wrote afterwards.
 func AbortedWithin(rows []AbortedTxn, bufs [][]byte) []AbortedTxn {
 	if len(rows) == 0 {
 		return rows
@@ -40,7 +40,7 @@ func AbortedWithin(rows []AbortedTxn, bufs [][]byte) []AbortedTxn {
 		for len(buf) >= HeaderSize {
 			b, size := Batch(buf), Batch(buf).Size()
 			if size < HeaderSize || size > len(buf) {
-				break // no batch of a log
+				break // not a valid batch
 			}
 			buf = buf[size:]
 			if !b.IsTransactional() || b.IsControl() {
@@ -53,7 +53,8 @@ func AbortedWithin(rows []AbortedTxn, bufs [][]byte) []AbortedTxn {
 					break
 				}
 				// The batch may begin below the log start, but it ends at or above it. So only its
-				// last offset tells a last stable offset from one that DeleteRecords has raised.
+				// last offset distinguishes a real last stable offset from one that DeleteRecords
+				// has raised.
 				if rows[i].LastStable > b.LastOffset() {
 					break // transactions that were aborted later began after this batch
 				}

@@ -61,7 +61,7 @@ const (
 	attrKnownFromClients = attrCodecMask | attrLogAppendTime | attrTransactional | attrControl
 )
 
-// TimestampType says whose clock the timestamps of a batch come from.
+// TimestampType says which clock a batch's timestamps come from.
 type TimestampType uint8
 
 // The two timestamp types of Kafka (message.timestamp.type).
@@ -73,9 +73,9 @@ const (
 // castagnoli is computed once; crc32 picks the hardware instruction for it.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Batch is a view of the bytes of exactly one record batch. Its methods need at
-// least [HeaderSize] bytes, which [Next], [Validate] and the builders guarantee.
-// Getters may run concurrently; a setter needs the bytes for itself.
+// Batch is a view of the bytes of exactly one record batch. Its methods need at least [HeaderSize]
+// bytes, which [Next], [Validate] and the builders guarantee. Getters may run concurrently; a
+// setter needs exclusive access.
 type Batch []byte
 
 // Next splits the first batch off buf. It is the one iterator over bytes that
@@ -106,8 +106,8 @@ func Next(buf []byte) (b Batch, rest []byte, err error) {
 	return Batch(buf[:size:size]), buf[size:], nil
 }
 
-// magicError refuses the message formats before 2, which Kafka 4 no longer
-// stores, apart from bytes that are no batch at all.
+// magicError returns the error for a magic byte other than 2. It distinguishes the formats that
+// Kafka 4 no longer stores from corrupt bytes.
 func magicError(magic byte) error {
 	if magic < 2 {
 		return &Error{Kind: kerr.InvalidRecord, Reason: "message format 0 or 1 (magic below 2)"}
@@ -150,7 +150,7 @@ func (b Batch) Attributes() int16 { return b.i16(offAttributes) }
 // Codec returns the compression codec; values above [Zstd] are not known.
 func (b Batch) Codec() Codec { return Codec(b.Attributes() & attrCodecMask) }
 
-// TimestampType returns whose clock the timestamps come from.
+// TimestampType returns which clock the timestamps come from.
 func (b Batch) TimestampType() TimestampType {
 	if b.Attributes()&attrLogAppendTime != 0 {
 		return LogAppendTime
@@ -243,5 +243,5 @@ func (b Batch) ComputeCRC() uint32 { return crc32.Checksum(b[offAttributes:], ca
 // UpdateCRC stores the CRC-32C of the bytes as they are.
 func (b Batch) UpdateCRC() { binary.BigEndian.PutUint32(b[offCRC:], b.ComputeCRC()) }
 
-// VerifyCRC reports whether the stored CRC-32C fits the bytes.
+// VerifyCRC reports whether the stored CRC-32C matches the bytes.
 func (b Batch) VerifyCRC() bool { return b.CRC() == b.ComputeCRC() }

@@ -40,7 +40,7 @@ var ErrFull = errors.New("record batch: record does not fit the format")
 // goroutine at a time.
 type Builder struct {
 	opts  Options
-	plain []byte // room for the header, then the records as they are
+	plain []byte // space for the header, then the uncompressed records
 	out   []byte // the batch, if it is compressed
 	count int32
 	base  int64
@@ -54,8 +54,8 @@ func NewBuilder(opts Options) *Builder {
 	return b
 }
 
-// Reset forgets all records, keeps the buffers and takes new options. It ends the
-// life of the batch that Build returned.
+// Reset discards all records, keeps the buffers and sets new options. It invalidates the batch that
+// Build returned.
 func (b *Builder) Reset(opts Options) {
 	b.opts, b.count, b.base, b.max = opts, 0, 0, 0
 	b.plain = slices.Grow(b.plain[:0], HeaderSize)[:HeaderSize]
@@ -203,7 +203,7 @@ func Recompress(b Batch, codec Codec) (Batch, error) {
 		}
 		records = s.buf
 	}
-	room := len(b) // about as much as before, however far that expands
+	room := len(b) // estimate: about the previous compressed size
 	if codec == None {
 		room = HeaderSize + len(records)
 	}

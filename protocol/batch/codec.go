@@ -79,7 +79,7 @@ func (r *lz4Reader) reset(src []byte) {
 	r.dec.Reset(&r.src)
 }
 
-// Read implements io.Reader for one frame, which has to be all there is.
+// Read implements io.Reader for a source that must hold exactly one frame.
 func (r *lz4Reader) Read(p []byte) (int, error) {
 	n, err := r.dec.Read(p)
 	if errors.Is(err, io.EOF) && r.src.Len() > 0 {
@@ -109,7 +109,7 @@ func newZstdReader() *zstd.Decoder {
 	return d
 }
 
-// zstdStream decompresses in pieces what refers to no more than zstdStreamWindow.
+// zstdStream is a streaming decoder for frames with a window of at most zstdStreamWindow.
 type zstdStream struct {
 	src bytes.Reader
 	dec *zstd.Decoder

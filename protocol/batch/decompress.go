@@ -12,9 +12,8 @@ import (
 // decompresses to more than the caller's limit. Clients split such a batch.
 var errOutputLimit = errors.New("decompressed records exceed the limit")
 
-// decompress appends to dst (which must be empty, its capacity is reused) the
-// decompressed src, at most maxBytes. Memory grows with what really comes out,
-// not with what headers in src claim. Errors are of type *Error.
+// decompress decompresses at most maxBytes of src into dst, which must be empty. Memory grows with
+// the actual output, not with the sizes that src claims. Errors are of type *Error.
 func decompress(dst, src []byte, codec Codec, maxBytes int) ([]byte, error) {
 	dst = reserve(dst, min(4*len(src)+512, maxBytes))
 	var err error
@@ -54,8 +53,8 @@ func reserve(dst []byte, n int) []byte {
 	return append(make([]byte, 0, n), dst...)
 }
 
-// growth is how many times as large a buffer becomes that is too small: what the former
-// ones took is garbage.
+// growth is the factor by which a buffer grows. It is large, because each outgrown buffer is
+// garbage.
 const growth = 4
 
 // readAll appends all of r to dst, at most maxBytes.
@@ -103,15 +102,14 @@ func decompressLZ4(dst, src []byte, maxBytes int) ([]byte, error) {
 	return dst, err
 }
 
-// lacksRoom tells if the decoder gave up because the output does not fit. Its
-// assembly calls that an oversized block if the output ends inside of one.
+// lacksRoom reports whether the decoder failed because the output does not fit. Its assembly code
+// reports that as an oversized block if the buffer ends inside one.
 func lacksRoom(err error) bool {
 	return err != nil && (errors.Is(err, zstd.ErrDecoderSizeExceeded) || strings.Contains(err.Error(), "output bigger than max block size"))
 }
 
-// decompressZstd decodes into the capacity of dst and lets that grow until the output
-// fits. The frame header may claim any size, so it is not used to reserve memory;
-// the pooled buffer makes a second try rare.
+// decompressZstd decodes into the capacity of dst, and grows it until the output fits. It does not
+// trust the size in the frame header. The pooled buffer makes a retry rare.
 func decompressZstd(dst, src []byte, maxBytes int) ([]byte, error) {
 	d := zstdReaders.Get().(*zstd.Decoder)
 	for {

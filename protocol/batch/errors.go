@@ -7,34 +7,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// ErrShort is returned by [Next] when the bytes end before the batch does: a
-// torn tail in a log, or a fetch that was cut by its byte limit. It is not a
-// sign of damage.
+// ErrShort is returned by [Next] when the bytes end before the batch does: a torn tail in a log, or
+// a fetch that its byte limit truncated. It does not indicate corruption.
 var ErrShort = errors.New("record batch: bytes end before the batch does")
 
-// Error says why bytes were refused. Kind is the Kafka error that a client is
-// told; errors.Is(err, kerr.CorruptMessage) and the like work on it.
+// Error says why a batch was rejected. errors.Is matches its Kind, as in errors.Is(err,
+// kerr.CorruptMessage).
 type Error struct {
 	// Kind is the Kafka error code for a client, never nil.
 	Kind *kerr.Error
 	// Reason is a sentence fragment for logs and ProduceResponse.ErrorMessage.
 	Reason string
-	// Records are those at fault, in order; none if the whole batch is
-	// (ProduceResponse.RecordErrors, KIP-467). Clients may send the others again.
+	// Records lists the invalid records in order (KIP-467), and is empty if the whole batch is
+	// invalid. Clients may resend the others.
 	Records []BadRecord
-	// Err is the cause below, such as a codec's error; may be nil.
+	// Err is the underlying cause, such as a codec's error. It may be nil.
 	Err error
 }
 
-// BadRecord is a record that was refused.
+// BadRecord is a rejected record.
 type BadRecord struct {
 	// Index counts the records of the batch from 0.
 	Index  int32
 	Reason string
 }
 
-// maxBadRecords bounds how many are named: a small batch may hold millions. A client that
-// sends the others again is told of the next ones.
+// maxBadRecords bounds Error.Records, because a small batch may hold millions of records. A client
+// that resends the others learns of the next ones.
 const maxBadRecords = 10_000
 
 // Error implements error.
@@ -61,8 +60,8 @@ func (e *Error) Unwrap() []error {
 	return []error{e.Kind, e.Err}
 }
 
-// invalidKind is the answer to records that no consumer could read. It is not
-// retriable, unlike CORRUPT_MESSAGE: the CRC fits, so the client really sent this.
+// invalidKind is the error for records that no consumer could read. Unlike CORRUPT_MESSAGE it is
+// not retriable: the CRC matches, so the client really sent these bytes.
 var invalidKind = kerr.InvalidRecord
 
 func corrupt(reason string) error {
@@ -77,8 +76,8 @@ func invalidRecord(index int32, reason string) error {
 	return refuseRecord(nil, index, kerr.InvalidRecord, reason)
 }
 
-// refuseRecord adds a record to those that are at fault; e is nil for the first one. As in
-// Kafka, one with a bad timestamp decides what the batch is refused for.
+// refuseRecord adds an invalid record to e, which is nil for the first one. As in Kafka, an invalid
+// timestamp determines the batch's error.
 func refuseRecord(e *Error, index int32, kind *kerr.Error, reason string) *Error {
 	switch {
 	case e == nil:
@@ -92,13 +91,13 @@ func refuseRecord(e *Error, index int32, kind *kerr.Error, reason string) *Error
 	return e
 }
 
-// What is wrong with the records of a batch, whoever finds out.
+// Errors that both the streaming and the in-memory check return.
 var (
 	errBytesRemain = invalid("bytes remain after the last record")
 	errTooLarge    = tooLarge("records decompress to more than the broker's limit")
 )
 
-// malformed is the answer to records that do not decompress.
+// malformed returns the error for records that cannot be decompressed.
 func malformed(codec Codec, err error) error {
 	return &Error{Kind: invalidKind, Reason: "records do not decompress as " + codec.String(), Err: err}
 }

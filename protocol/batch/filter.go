@@ -13,8 +13,8 @@ func (b Batch) DeleteHorizon() (ms int64, ok bool) {
 	return b.BaseTimestamp(), b.Attributes()&attrDeleteHorizon != 0
 }
 
-// Thinned tells if log compaction has removed records from the batch, or noted when
-// it may. Producers cannot send such batches: see [Validate].
+// Thinned reports whether compaction has removed records from the batch or set its delete horizon.
+// [Validate] rejects such batches from producers.
 func (b Batch) Thinned() bool {
 	_, horizon := b.DeleteHorizon()
 	return horizon || int64(b.NumRecords()) < b.NextOffset()-b.BaseOffset()
@@ -55,14 +55,12 @@ type Filter struct {
 	scratch      scratch
 }
 
-// Retain returns b with the records for which keep is true, nil if there are
-// none, and b itself if nothing changes. Whatever other brokers and clients
-// rely on stays: base offset, last offset delta, leader epoch, producer id,
-// epoch and sequence, codec, timestamp type, and the record's own offsets and
-// timestamps. horizonMs sets a delete horizon, which moves into the base
-// timestamp, unless it is [NoHorizon]. The result is valid until the next
-// call. b must have passed [Validate] once; the error is for records that
-// cannot be decoded.
+// Retain returns b with only the records for which keep is true: nil if there are none, and b
+// itself if nothing changes. It preserves base offset, last offset delta, leader epoch, producer
+// id, epoch and sequence, codec, timestamp type, and the records' offsets and timestamps. Unless
+// horizonMs is [NoHorizon], it becomes the delete horizon, which is stored in the base timestamp.
+// The result is valid until the next call. b must have passed [Validate]. The error is for records
+// that cannot be decoded.
 func (f *Filter) Retain(b Batch, horizonMs int64, keep func(r *Record) bool) (Batch, error) {
 	records := b.RecordBytes()
 	if b.Codec() != None {

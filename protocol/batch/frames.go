@@ -2,9 +2,9 @@ package batch
 
 import "encoding/binary"
 
-// Our codecs read more than those of other clients. A batch that Kafka's own consumers
-// could not read would stop them for good, so checkFrame refuses it as Kafka's broker does.
-// Batches that are stored already stay readable here.
+// checkFrame rejects compression framing that our codecs accept but Kafka's consumers cannot read,
+// as Kafka's broker does. Such a batch would block those consumers permanently. Batches that are
+// already stored remain readable here.
 func checkFrame(src []byte, codec Codec) error {
 	reason := ""
 	switch codec {
@@ -14,7 +14,7 @@ func checkFrame(src []byte, codec Codec) error {
 		if isXerial(src) && int32(binary.BigEndian.Uint32(src[len(xerialMagic):])) < 1 {
 			reason = "snappy-java framing of an unknown version"
 		}
-	default: // of the others there is one form
+	default: // the other codecs have only one framing
 	}
 	if reason != "" {
 		return invalid(reason)
@@ -41,7 +41,7 @@ func unreadableLZ4(src []byte) string {
 	}
 	switch flags, blocks := src[4], src[5]; {
 	case flags>>6 != 1 || flags&3 != 0 || blocks&0x8F != 0:
-		return "LZ4 frame of another version, with a dictionary or with reserved bits"
+		return "LZ4 frame with an unsupported version, a dictionary or reserved bits"
 	case flags&0x20 == 0:
 		return "LZ4 frame with linked blocks, which Kafka's clients do not support"
 	case blocks>>4 < 4:

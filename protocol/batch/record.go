@@ -235,9 +235,9 @@ func Records(b Batch) iter.Seq2[Record, error] {
 	}
 }
 
-// Scan shows the records of b to visit until that returns false. Unlike [Records] it may
-// wait for others who look into large batches, so visit must not look into another one.
-// Records are valid only inside visit.
+// Scan calls visit for each record of b until it returns false. Unlike [Records], it may wait for
+// the buffer that large batches share, so visit must not scan another batch. Records are valid only
+// inside visit.
 func Scan(b Batch, visit func(r *Record) bool) error {
 	it := Iterator{batch: b, buf: b.RecordBytes(), count: b.NumRecords()}
 	if b.Codec() != None {

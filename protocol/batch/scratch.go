@@ -33,19 +33,19 @@ func putScratch(s *scratch) {
 	}
 }
 
-// A batch of some kilobytes may hold a hundred megabytes of records, and each client can
-// send one at the same time. So large ones take turns with one buffer.
+// large is the one buffer that large batches share, one at a time. A batch of a few kilobytes may
+// decompress to a hundred megabytes, and every client can send one concurrently.
 var large struct {
 	turn    sync.Mutex
 	waiting atomic.Int32
-	buf     []byte // of the one before, if somebody waited for it
+	buf     []byte // kept from the previous user if another was waiting
 }
 
 // largeScratchBytes is what a large batch gets at first.
 const largeScratchBytes = 4 * maxPooledScratch
 
-// unpack returns the decompressed records of b, at most maxBytes, in a buffer that the
-// caller puts back, also after an error. Until then it must not unpack another batch.
+// unpack returns at most maxBytes of b's decompressed records. The caller must return the buffer,
+// even after an error, and must not unpack another batch until then.
 func unpack(b Batch, maxBytes int) (*scratch, error) {
 	s, long, err := unpackShort(b, maxBytes)
 	if !long {
@@ -55,15 +55,15 @@ func unpack(b Batch, maxBytes int) (*scratch, error) {
 	return unpackLong(b, maxBytes)
 }
 
-// unpackShort is unpack for a batch whose records fit a buffer that everybody may have one
-// of. It tells if they are longer, though not too long.
+// unpackShort is unpack with a pooled buffer. long reports that the records do not fit it, but may
+// fit maxBytes.
 func unpackShort(b Batch, maxBytes int) (s *scratch, long bool, err error) {
 	s = getScratch()
 	s.buf, err = decompress(s.buf[:0], b.RecordBytes(), b.Codec(), min(maxBytes, maxPooledScratch))
 	return s, maxBytes > maxPooledScratch && errors.Is(err, kerr.MessageTooLarge), err
 }
 
-// unpackLong is unpack for all others, one after the other.
+// unpackLong is unpack with the shared buffer.
 func unpackLong(b Batch, maxBytes int) (s *scratch, err error) {
 	large.waiting.Add(1)
 	large.turn.Lock()
@@ -73,7 +73,7 @@ func unpackLong(b Batch, maxBytes int) (s *scratch, err error) {
 	returned := false
 	defer func() {
 		if !returned {
-			putScratch(s) // a codec has panicked, which costs its client the connection and nobody else
+			putScratch(s) // a codec panicked; that must close only its client's connection
 		}
 	}()
 	s.buf, err = decompress(s.buf, b.RecordBytes(), b.Codec(), maxBytes)

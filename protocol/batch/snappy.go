@@ -83,7 +83,7 @@ func appendSnappyBlock(dst, block []byte, maxBytes int) ([]byte, error) {
 	return dst[:start+n], nil
 }
 
-// grow gives dst room for n more bytes, at least doubling it.
+// grow adds capacity for n more bytes to dst, at least doubling it.
 func grow(dst []byte, n int) []byte {
 	if cap(dst)-len(dst) >= n {
 		return dst

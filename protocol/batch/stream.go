@@ -11,23 +11,23 @@ import (
 // windowBytes is how much of a long batch's records is in memory while they are checked.
 const windowBytes = 256 << 10
 
-// errNoStream tells that records have to be decompressed as a whole.
+// errNoStream means that the records must be decompressed in one piece.
 var errNoStream = errors.New("records do not decompress in pieces")
 
-// stream shows decompressed records through a window that moves over them. What a batch of
-// some kilobytes decompresses to takes no more memory than that.
+// stream is a sliding window over decompressed records. It bounds the memory for a small batch that
+// decompresses to a large size.
 type stream struct {
 	codec Codec
 	src   io.Reader
-	buf   []byte // buf[pos:] has come and is not checked yet
+	buf   []byte // buf[pos:] is decompressed but not checked yet
 	pos   int
-	left  int  // bytes that may still come
-	ended bool // none will
+	left  int  // remaining bytes of the limit
+	ended bool // the source is exhausted
 	err   error
 }
 
-// walkStream does what walk does, with records that are decompressed meanwhile. It returns
-// errNoStream for a batch that has to be in memory for that.
+// walkStream is walk with streaming decompression. It returns errNoStream for a batch that cannot
+// be streamed.
 func walkStream(b Batch, maxBytes int, limits *Limits) (maxTimestamp int64, err error) {
 	src, done, err := openStream(b)
 	if err != nil {
@@ -62,8 +62,8 @@ func walkStream(b Batch, maxBytes int, limits *Limits) (maxTimestamp int64, err 
 	return w.result()
 }
 
-// openStream returns a reader of the batch's decompressed records; done gives it back if it
-// has not failed.
+// openStream returns a reader of the batch's decompressed records. done returns it to its pool;
+// call it only if reading succeeded.
 func openStream(b Batch) (src io.Reader, done func(), err error) {
 	switch b.Codec() {
 	case Gzip:
@@ -84,14 +84,14 @@ func openStream(b Batch) (src io.Reader, done func(), err error) {
 			return nil, nil, malformed(Zstd, err)
 		}
 		return r.dec, func() { r.src.Reset(nil); zstdStreams.Put(r) }, nil
-	default: // a block of snappy refers to all that came before in it
+	default: // a snappy block may reference any earlier byte of the block
 		return nil, nil, errNoStream
 	}
 }
 
-// fill has the window hold as much as it can, from pos 0 on.
+// fill moves the unchecked bytes to the front and fills the window.
 func (s *stream) fill() error {
-	runtime.Gosched() // many such batches at a time must not keep others waiting
+	runtime.Gosched() // many concurrent large batches must not starve other goroutines
 	s.buf, s.pos = s.buf[:copy(s.buf, s.buf[s.pos:])], 0
 	for !s.ended && len(s.buf) < cap(s.buf) {
 		n, err := s.src.Read(s.buf[len(s.buf):cap(s.buf)])
@@ -103,7 +103,7 @@ func (s *stream) fill() error {
 		case errors.Is(err, io.EOF):
 			s.ended = true
 		case errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded):
-			return errNoStream // it refers to more than a stream keeps
+			return errNoStream // its window is larger than the streaming decoder's
 		case err != nil:
 			return malformed(s.codec, err)
 		}
@@ -111,9 +111,8 @@ func (s *stream) fill() error {
 	return nil
 }
 
-// whole returns how many records are complete in the window, at most so many, and their
-// bytes. It leaves to others to find out what is wrong: at one that cannot be complete any
-// more it ends with all there is.
+// whole returns the count, up to most, and the size of the complete records in the window. It does
+// not diagnose errors: at a record that can never be completed, it returns all remaining bytes.
 func (s *stream) whole(most int32) (n int32, size int) {
 	window := s.buf[s.pos:]
 	for n < most {
@@ -130,8 +129,8 @@ func (s *stream) whole(most int32) (n int32, size int) {
 	return n, size
 }
 
-// shorten passes a record that is longer than the window, and returns one that differs from
-// it in its key, value and headers alone.
+// shorten consumes a record that is longer than the window, and returns a short one that differs
+// only in key, value and headers.
 func (s *stream) shorten(index int32) (record []byte, err error) {
 	n, start := varint32(s.buf, s.pos)
 	timestamp, i := varint64(s.buf, start+1) // the window is longer than all up to the key
@@ -143,7 +142,7 @@ func (s *stream) shorten(index int32) (record []byte, err error) {
 		return nil, invalidRecord(index, "offset delta is malformed")
 	}
 	s.pos = i
-	rest := int(n) - (i - start) // of the record, behind pos
+	rest := int(n) - (i - start) // bytes of the record after pos
 	key := s.span(&rest, -1)
 	var reason string
 	switch {
@@ -169,7 +168,7 @@ func (s *stream) shorten(index int32) (record []byte, err error) {
 	return append(appendVarint(nil, int64(len(body))), body...), nil
 }
 
-// headers passes the headers of a record and says what is wrong with them.
+// headers consumes a record's headers and returns what is wrong with them, or "".
 func (s *stream) headers(rest *int) (reason string) {
 	n := s.length(rest)
 	if n < 0 {
@@ -186,7 +185,7 @@ func (s *stream) headers(rest *int) (reason string) {
 // noLength is what span and length return for one that is malformed or out of bounds.
 const noLength = -2
 
-// span passes a length, of least or more, and so many bytes of a record that has rest bytes
+// span consumes a length of at least least, and that many bytes, from a record with rest bytes
 // left. It returns the length.
 func (s *stream) span(rest *int, least int32) int32 {
 	n := s.length(rest)
@@ -216,7 +215,7 @@ func (s *stream) length(rest *int) int32 {
 	return n
 }
 
-// more moves the window on in the middle of a record. It tells if there is something in it.
+// more advances the window in the middle of a record, and reports whether it has data.
 func (s *stream) more() bool {
 	s.err = s.fill()
 	return s.err == nil && len(s.buf) > 0

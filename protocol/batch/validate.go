@@ -20,7 +20,7 @@ type Limits struct {
 	// LogAppendTime says that the topic stamps records on append
 	// (message.timestamp.type), so the client's timestamps do not matter.
 	LogAppendTime bool
-	// RequireKeys refuses records without a key (compacted topics).
+	// RequireKeys rejects records without a key (compacted topics).
 	RequireKeys bool
 	// RefuseZstd is for Produce below version 7, whose clients must not send zstd (KIP-110).
 	RefuseZstd bool
@@ -83,7 +83,7 @@ func validateFrame(buf []byte, limits *Limits) (Batch, error) {
 	b, rest, err := Next(buf)
 	switch {
 	case err == ErrShort: //nolint:errorlint // Next returns the sentinel itself
-		return nil, invalid("length field does not fit the bytes sent")
+		return nil, invalid("length field exceeds the bytes sent")
 	case err != nil:
 		return nil, err
 	case limits.MaxBatchBytes > 0 && len(b) > limits.MaxBatchBytes:
@@ -102,13 +102,13 @@ func validateHeader(b Batch, limits *Limits) error {
 	case b.Codec() > Zstd:
 		return &Error{Kind: kerr.UnsupportedCompressionType, Reason: "unknown compression codec"}
 	case b.Codec() == Zstd && limits.RefuseZstd:
-		return &Error{Kind: kerr.UnsupportedCompressionType, Reason: "zstd needs Produce version 7"}
+		return &Error{Kind: kerr.UnsupportedCompressionType, Reason: "zstd requires Produce version 7 or later"}
 	case attrs&^attrKnownFromClients != 0:
 		return invalid("unknown attribute bits")
 	case b.NumRecords() <= 0:
 		return invalid("batch holds no records")
 	case int64(b.LastOffsetDelta())+1 != int64(b.NumRecords()):
-		return invalid("last offset delta does not fit the record count")
+		return invalid("last offset delta does not match the record count")
 	case b.IsControl() && !limits.AllowControl:
 		return invalid("control batch from a client")
 	case b.TimestampType() == LogAppendTime && !limits.AllowControl:
@@ -161,7 +161,7 @@ func walk(b Batch, records []byte, limits *Limits) (maxTimestamp int64, err erro
 	// A record takes at least one byte of length and minRecordBody bytes, so a
 	// count that cannot be true is refused before the walk.
 	if int64(b.NumRecords())*(minRecordBody+1) > int64(len(records)) {
-		return 0, invalid("record count does not fit the bytes sent")
+		return 0, invalid("record count is too large for the bytes sent")
 	}
 	w := newWalker(b, limits)
 	pos, err := w.walk(records, b.NumRecords())
@@ -188,8 +188,8 @@ func newWalker(b Batch, limits *Limits) walker {
 	return walker{base: b.BaseTimestamp(), low: low, high: high, requireKeys: limits.RequireKeys, maxTimestamp: noTimestamp}
 }
 
-// walk checks the next n records and returns where they end. What clients may send without is
-// left for result.
+// walk checks the next n records and returns where they end. Errors of single records, which a
+// client can omit when it resends the batch, are left for result.
 func (w *walker) walk(records []byte, n int32) (pos int, err error) {
 	var (
 		r            rawRecord
@@ -202,7 +202,7 @@ func (w *walker) walk(records []byte, n int32) (pos int, err error) {
 		}
 		pos = next
 		if r.offsetDelta != i {
-			return 0, invalidRecord(i, "offset deltas do not ascend by one")
+			return 0, invalidRecord(i, "offset deltas are not consecutive")
 		}
 		if r.key == nil && w.requireKeys {
 			w.refused = refuseRecord(w.refused, i, kerr.InvalidRecord, "record without a key in a compacted topic")
@@ -220,7 +220,7 @@ func (w *walker) walk(records []byte, n int32) (pos int, err error) {
 	return pos, nil
 }
 
-// result returns the largest timestamp, or which records are refused.
+// result returns the largest timestamp, or the rejected records.
 func (w *walker) result() (maxTimestamp int64, err error) {
 	if w.refused != nil {
 		return 0, w.refused

@@ -2,41 +2,38 @@ package conn
 
 import "chronik/actors/runtime"
 
-// shortBytes is the longest request that waits in its connection's read buffer until all
-// of it is there.
+// shortBytes is the size limit of a short request, which fits its connection's read buffer.
 const shortBytes = readBufferBytes
 
-// Budget bounds the memory that the clients of a node make it use for requests. It has
-// parts, so that nobody waits for what somebody else's client does or leaves undone.
+// Budget bounds the memory that client requests take on a node. It has separate pools, so that a
+// slow or stalled client does not block the others.
 type Budget struct {
-	// short is for requests of up to shortBytes. Each connection may have that much under
-	// way, whatever others do: there is always enough of it.
+	// short is for requests of up to shortBytes. It is sized so that every connection can always
+	// have that much in flight.
 	short *runtime.Credits
-	// records is for longer requests that bring records, from their first bytes to their
-	// answer, others for all other longer ones, and huge for those of both that take more
-	// than a hugeShare of either. Those of one kind wait for each other, in the order in
-	// which they came.
+	// records is for long requests that carry records, others for all other long requests, and huge
+	// for any that exceeds 1/hugeShare of a pool. A request holds its claim from its first bytes
+	// until its response. Each pool is first come, first served.
 	records, others, huge *runtime.Credits
 	// tokens is for the long frames of unauthenticated clients; see [Conn.ExpectToken].
 	tokens *runtime.Credits
-	// parts is for what has arrived of requests that do not go on.
+	// parts is for the received part of stalled requests.
 	parts *runtime.Credits
-	// waiting is for requests that wait until something happens; see [Request.Park].
+	// waiting is for parked requests; see [Request.Park].
 	waiting *runtime.Credits
-	// unread is for answers that clients do not take.
+	// unread is for responses that clients have not read.
 	unread unread
 }
 
-// partsShare is the part of a budget's bytes that there are in addition for requests that
-// do not go on.
+// partsShare sizes the pool for stalled requests as a fraction of the budget.
 const partsShare = 4
 
-// hugeShare is the part of the budget beyond which a request keeps no smaller ones waiting.
+// hugeShare is the fraction of the budget above which a request uses its own pool, so that it does
+// not block smaller ones.
 const hugeShare = 8
 
-// NewBudget returns a budget of so many bytes for long requests of each kind, the longest of
-// which may take all of them, and as many for those that wait, on a node with at most so many
-// connections.
+// NewBudget returns a budget for at most conns connections. Each pool of long requests, and the
+// pool of parked ones, has the given bytes. One request may take a whole pool.
 func NewBudget(bytes int64, conns int) *Budget {
 	return &Budget{
 		short:   runtime.NewCredits("requests", int64(conns)*shortBytes),
@@ -64,13 +61,13 @@ func (b *Budget) InUse() int64 {
 	return used
 }
 
-// Unread returns the bytes of all answers that clients have not taken.
+// Unread returns the bytes of all responses that clients have not read.
 func (b *Budget) Unread() int64 { return b.unread.bytes.Load() }
 
-// Fullest returns the bytes of long requests of the kind that has most under way.
+// Fullest returns the bytes in use in the fullest pool of long requests.
 func (b *Budget) Fullest() int64 { return max(b.records.InUse(), b.others.InUse(), b.huge.InUse()) }
 
-// Capacity returns how many bytes those of one kind may have; others of it wait then.
+// Capacity returns the size of each pool of long requests.
 func (b *Budget) Capacity() int64 { return b.records.Capacity() }
 
 // claim is a part of the budget that a request holds.

@@ -15,10 +15,9 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// Handler serves requests. Serve is called on the connection's reader
-// goroutine, one request at a time per connection; it must see to it that the
-// request is answered exactly once, then or later. An error ends the
-// connection; the request must then not have been answered.
+// Handler serves requests. Serve runs on the connection's reader goroutine, one request at a time.
+// It must ensure exactly one response, now or later, or else return an error without responding. An
+// error closes the connection.
 type Handler interface {
 	Serve(r *Request) error
 }
@@ -37,7 +36,7 @@ const (
 type Conn struct {
 	srv    *Server
 	nc     net.Conn
-	socket net.Conn  // below nc, if that is encrypted
+	socket net.Conn  // underneath nc, if that is TLS
 	sealed *tls.Conn // nc, if it is encrypted
 	out    io.Writer // to nc
 	user   string
@@ -53,9 +52,9 @@ type Conn struct {
 
 	reading atomic.Int64 // claimed for a request that is not in the outbox yet
 	short   atomic.Int64 // claimed of Budget.short
-	away    atomic.Bool  // the reader waits for something else than the client
-	waited  bool         // the reader has, since it last looked if the client is there
-	written atomic.Int64 // pieces of answers that the socket has taken
+	away    atomic.Bool  // the reader is waiting for something other than the client
+	waited  bool         // the reader has waited since it last checked for a disconnect
+	written atomic.Int64 // response chunks written to the socket
 	leaving sync.Once
 	seen    progress
 
@@ -66,7 +65,7 @@ type Conn struct {
 	tokenBytes int64 // see [Conn.ExpectToken]
 	failing    error // see [Conn.Failing]
 
-	// Session is the state of who lets clients in, and for him alone.
+	// Session is the authentication state. It belongs to package sasl.
 	Session any
 	// Local is the handler's per-connection state. Only the reader goroutine
 	// may touch it.
@@ -93,14 +92,14 @@ func newConn(srv *Server, nc net.Conn) *Conn {
 	return c
 }
 
-// Context ends when the connection does. Handlers that wait on the reader
-// goroutine must give up then.
+// Context is done when the connection closes. Handlers that wait on the reader goroutine must
+// return then.
 func (c *Conn) Context() context.Context { return c.ctx }
 
 // Listener returns the name of the listener that accepted the connection.
 func (c *Conn) Listener() string { return c.srv.opts.Name }
 
-// User returns who the client is by its login or its certificate, [Anonymous] without.
+// User returns the client's SASL or certificate principal, or [Anonymous].
 func (c *Conn) User() string { return c.user }
 
 // RemoteAddr returns the client's address.
@@ -112,24 +111,23 @@ func (c *Conn) LocalAddr() net.Addr { return c.nc.LocalAddr() }
 // Logger returns the connection's logger.
 func (c *Conn) Logger() *zerolog.Logger { return &c.log }
 
-// Fail ends the connection with a reason, which is logged once. It may be
-// called from any goroutine.
+// Fail closes the connection with a reason, which is logged once. Any goroutine may call it.
 func (c *Conn) Fail(reason error) {
 	if c.failed.CompareAndSwap(nil, &reason) {
 		c.cancel()
-		// Wakes the reader. The writer goes on until it has drained.
+		// Wakes the reader. The writer continues until it has drained.
 		c.nc.SetReadDeadline(time.Unix(1, 0)) //nolint:errcheck // a closed socket needs no deadline
-		c.hurryWrite()
+		c.limitWrite()
 	}
 }
 
-// hurryWrite bounds the write under way, or the next one: nobody waits for a client that
-// does not read once its connection is to end.
-func (c *Conn) hurryWrite() {
+// limitWrite sets a deadline on the current or next write, so that a closing connection does not
+// wait for a client that does not read.
+func (c *Conn) limitWrite() {
 	c.nc.SetWriteDeadline(time.Now().Add(c.srv.opts.LastWriteTimeout)) //nolint:errcheck // a closed socket needs no deadline
 }
 
-// run serves the connection until it ends and nothing of it is left.
+// run serves the connection until it is closed and all its requests are released.
 func (c *Conn) run() {
 	var wg sync.WaitGroup
 	wg.Go(c.writeLoop)
@@ -139,7 +137,7 @@ func (c *Conn) run() {
 	if p := c.failed.Load(); p != nil {
 		err = *p
 	} else if !isProtocolError(err) && !isRefusal(err) {
-		c.leave() // as Kafka does: a client that closes its side wants no more answers
+		c.leave() // as in Kafka, a client that closes its side gets no more responses
 	}
 	c.logEnd(err)
 	wg.Wait()
@@ -149,8 +147,7 @@ func (c *Conn) run() {
 	c.leave()
 }
 
-// leave lets go of the socket. What the client was promised is still awaited, and then
-// thrown away.
+// leave closes the socket. Pending responses are still awaited, and then discarded.
 func (c *Conn) leave() {
 	c.leaving.Do(func() {
 		c.socket.Close()
@@ -159,8 +156,7 @@ func (c *Conn) leave() {
 	})
 }
 
-// lost ends the connection of a client that is gone or has to go. It may be called from
-// any goroutine.
+// lost closes the connection without sending pending responses. Any goroutine may call it.
 func (c *Conn) lost(reason error) {
 	c.Fail(reason)
 	c.leave()
@@ -178,14 +174,13 @@ func (c *Conn) logEnd(err error) {
 		c.log.Warn().Err(err).Msg("connection closed: protocol violation")
 	case isRefusal(err):
 		c.srv.metrics.unwanted.Inc()
-		c.srv.refusals.Warn().Stringer("client", c.RemoteAddr()).Err(err).Msg("client was not let in")
+		c.srv.refusals.Warn().Stringer("client", c.RemoteAddr()).Err(err).Msg("connection closed: authentication failed")
 	default:
-		c.log.Debug().Err(err).Msg("connection ended")
+		c.log.Debug().Err(err).Msg("connection closed")
 	}
 }
 
-// ProtocolError is a client's violation of the protocol. It ends the
-// connection.
+// ProtocolError is a client's protocol violation. It closes the connection.
 type ProtocolError struct{ Err error }
 
 func (e *ProtocolError) Error() string { return e.Err.Error() }
@@ -203,8 +198,7 @@ func isRefusal(err error) bool {
 
 func (c *Conn) readLoop() (err error) {
 	defer func() {
-		// Nothing from the network may end the process: what slipped through
-		// the checks costs the client its connection.
+		// Network input must never crash the process. A panic closes only this connection.
 		if p := recover(); p != nil {
 			c.srv.metrics.panics.Inc()
 			err = &ProtocolError{fmt.Errorf("request handling panicked: %v", p)}
@@ -212,7 +206,7 @@ func (c *Conn) readLoop() (err error) {
 		}
 	}()
 	if c.sealed != nil {
-		if err := c.shakeHands(); err != nil {
+		if err := c.handshake(); err != nil {
 			return err
 		}
 	}

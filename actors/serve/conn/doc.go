@@ -1,16 +1,14 @@
-// Package conn carries Kafka requests and responses over one TCP connection.
+// Package conn carries Kafka requests and responses over TCP connections.
 //
-// A connection is two goroutines around an ordered queue of requests. The
-// reader takes one frame at a time: it claims memory for it from the node's
-// [Budget], parses the header and calls the [Handler]. The handler answers at
-// once or later, from any goroutine, exactly once. The writer sends responses in
-// the order of the requests, as the protocol demands, and returns what a request
-// has claimed once its response is written or the connection is gone.
+// A connection has a reader and a writer goroutine around an ordered queue of requests. For each
+// frame, the reader claims memory from the node's [Budget], parses the header and calls the
+// [Handler]. The handler responds exactly once, immediately or later, from any goroutine. The
+// writer sends responses in request order, as the protocol requires. It releases a request's memory
+// once the response is written or the connection is closed.
 //
-// The reader goroutine is the connection's own thread: a handler may wait on
-// it (a fetch waits for data there), which stops further requests of this
-// connection only. Whatever is malformed ends the connection with a log line
-// and a metric; it cannot affect another one.
+// A handler may block the reader goroutine, as a fetch does while it waits for data. That delays
+// only the same connection's later requests. Malformed input closes its own connection, with a log
+// line and a metric, and affects no other.
 //
-// conn knows no API: what a request means is decided by package handlers.
+// The package does not interpret requests; package handlers does.
 package conn

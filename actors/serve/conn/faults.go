@@ -9,21 +9,21 @@ import (
 	"time"
 )
 
-// errInjected ends a connection on purpose.
-var errInjected = errors.New("ended by an injected fault")
+// errInjected closes a connection because of an injected fault.
+var errInjected = errors.New("closed by an injected fault")
 
-// Fault is what happens to requests of client connections on purpose.
+// Fault describes a fault to inject into client requests.
 type Fault struct {
-	// Match tells if a client, by its address, is hit.
+	// Match selects the affected clients by address.
 	Match func(client string) bool
-	// Kill ends the connection: every other time instead of handling the request,
-	// else instead of answering it.
+	// Kill closes the connection, alternately before the request is handled and before its
+	// response.
 	Kill bool
 	// Delay is how long a request waits before it is handled.
 	Delay time.Duration
 	// Probability for each request, in (0, 1].
 	Probability float64
-	// Count ends the fault after that many strikes. 0 means no limit.
+	// Count ends the fault after that many hits. 0 means no limit.
 	Count uint64
 	Seed  uint64
 }
@@ -37,7 +37,7 @@ type Faults struct {
 	rules []*InjectedFault
 }
 
-// InjectedFault is a fault in force.
+// InjectedFault is an active fault.
 type InjectedFault struct {
 	faults *Faults
 	fault  Fault
@@ -52,7 +52,7 @@ type InjectedFault struct {
 // clientsMax bounds the clients that a fault remembers to have hit.
 const clientsMax = 16
 
-// Inject puts a fault in force.
+// Inject activates a fault.
 func (f *Faults) Inject(fault Fault) *InjectedFault {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -62,7 +62,7 @@ func (f *Faults) Inject(fault Fault) *InjectedFault {
 	return i
 }
 
-// Remove ends the fault at once, also for requests that wait. It is called once.
+// Remove deactivates the fault immediately and releases delayed requests. Call it once.
 func (i *InjectedFault) Remove() {
 	f := i.faults
 	f.mu.Lock()
@@ -86,8 +86,7 @@ func (i *InjectedFault) Clients() []string {
 	return slices.Clone(i.clients)
 }
 
-// choose returns the faults that hit a request of a client, and if its answer is
-// to be lost.
+// choose returns the faults that hit a client's request, and whether to drop the response.
 func (f *Faults) choose(client string) (hit []*InjectedFault, lose bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -107,16 +106,15 @@ func (f *Faults) choose(client string) (hit []*InjectedFault, lose bool) {
 	return hit, lose
 }
 
-// disturb lets the faults have their way before a request is handled. An error
-// ends the connection.
-func (c *Conn) disturb() error {
+// injectFaults applies the faults before a request is handled. An error closes the connection.
+func (c *Conn) injectFaults() error {
 	f := c.srv.opts.Faults
 	if f == nil || !f.armed.Load() {
 		return nil
 	}
 	hit, lose := f.choose(c.nc.RemoteAddr().String())
 	if lose {
-		c.socket.Close() // what is handled now gets no answer
+		c.socket.Close() // the request is handled, but its response is lost
 	}
 	for _, i := range hit {
 		if i.fault.Kill {

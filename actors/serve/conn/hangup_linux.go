@@ -2,7 +2,7 @@ package conn
 
 import "golang.org/x/sys/unix"
 
-// pollHangUp looks if the other side of a socket will send no more.
+// pollHangUp reports whether the peer has closed its side of a socket.
 func pollHangUp(fd uintptr) bool {
 	p := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
 	n, err := unix.Poll(p, 0)

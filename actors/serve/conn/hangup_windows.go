@@ -1,4 +1,4 @@
 package conn
 
-// pollHangUp is for nodes, which do not run here.
+// pollHangUp is never called: nodes do not run on Windows.
 func pollHangUp(uintptr) bool { return false }

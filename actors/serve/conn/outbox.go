@@ -16,20 +16,18 @@ import (
 type outbox struct {
 	mu     sync.Mutex
 	ready  sync.Cond // the head is done, or the outbox is closed
-	room   sync.Cond // there is room for a request, or the outbox is closed
+	room   sync.Cond // the queue has space, or the outbox is closed
 	queue  []*Request
 	free   []*Request
 	limit  int // of the queue
 	closed bool
-	gone   bool // nobody reads the answers: their order does not matter
-	// unread are the bytes of all answers that are not written, up to unreadMax or one
-	// answer more.
+	gone   bool // the client has disconnected, so order does not matter
+	// unread is the bytes of all unwritten responses. It exceeds unreadMax by at most one response.
 	unread, unreadMax int64
 	all               *unread // of the node
-	// taken are the requests that the writer has, by what they have claimed and by the
-	// bytes of their answers.
+	// taken sums the claims and response bytes of the requests that the writer holds.
 	taken struct{ claimed, answers int64 }
-	since time.Time // when the first of the queue became that
+	since time.Time // when the queue's head became the head
 }
 
 // freeRequests is how many requests a connection keeps for reuse, each with some memory.
@@ -42,9 +40,8 @@ func newOutbox(limit int, unreadMax int64, all *unread) *outbox {
 	return o
 }
 
-// get returns a recycled or new request, waiting while the connection has too
-// many unanswered ones or its client does not read its answers. It returns nil when the
-// outbox is closed.
+// get returns a recycled or new request. It blocks while the connection has too many pending
+// requests or unread responses, and returns nil once the outbox is closed.
 func (o *outbox) get() *Request {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -95,9 +92,8 @@ func (o *outbox) finish(r *Request) {
 	}
 }
 
-// take waits for answered requests at the head and moves them to dst. It
-// returns false once the outbox is closed and holds no request any more; a
-// closed outbox still waits for the answers it was promised.
+// take waits for completed requests at the head and moves them to dst. It returns false once the
+// outbox is closed and empty. A closed outbox still waits for pending responses.
 func (o *outbox) take(dst []*Request) ([]*Request, bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -142,7 +138,8 @@ func doneFirst(a, b *Request) int {
 	}
 }
 
-// leave tells that the client is gone: what it was answered does not wait for anything.
+// leave records that the client has disconnected. Completed requests are then released in any
+// order.
 func (o *outbox) leave() {
 	o.mu.Lock()
 	o.gone = true
@@ -150,7 +147,7 @@ func (o *outbox) leave() {
 	o.ready.Broadcast()
 }
 
-// recycle returns written requests for reuse, which hold nothing any more.
+// recycle returns written and released requests for reuse.
 func (o *outbox) recycle(rs []*Request) {
 	o.mu.Lock()
 	answers := o.taken.answers
@@ -183,18 +180,18 @@ func (o *outbox) len() int {
 	return len(o.queue)
 }
 
-// state is what an outbox looks like at a moment.
+// state is a snapshot of an outbox.
 type state struct {
 	claimed int64     // by all requests that are queued or being written
-	unread  int64     // bytes of answers
-	writing bool      // answers that the client has not taken yet
-	since   time.Time // when the last request came that found the queue empty, or later
-	// waits tells that the first request of the queue waits for its answer, since then.
+	unread  int64     // bytes of responses
+	writing bool      // the writer holds responses that the client has not read
+	since   time.Time // see outbox.since
+	// waits is set if the head of the queue has no response yet.
 	waits bool
 	first Unanswered
 }
 
-func (o *outbox) look() state {
+func (o *outbox) snapshot() state {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	s := state{claimed: o.taken.claimed, unread: o.unread, writing: o.taken.answers > 0, since: o.since}

@@ -17,19 +17,19 @@ import (
 )
 
 const (
-	// beginBytes is how much of a long request must be there before it claims memory.
+	// beginBytes is how much of a long request must arrive before it claims memory.
 	beginBytes = 4 << 10
 	// pieceBytes is how much of a frame [Options.PieceTimeout] is for.
 	pieceBytes = 1 << 20
-	// A client that sends less than goesOnBytes of a long request in a while has stopped.
-	// The while grows from the first to the last of these, so that many of them cost little.
-	goesOnBytes           = 4 << 10
-	stopsFirst, stopsLast = 100 * time.Millisecond, 400 * time.Millisecond
+	// A client has stalled if it sends less than progressBytes of a long request in one interval. The
+	// interval grows from stallFirst to stallLast, so that many stalled clients cost little.
+	progressBytes         = 4 << 10
+	stallFirst, stallLast = 100 * time.Millisecond, 400 * time.Millisecond
 )
 
-// errStopped tells that a client has stopped in the middle of a request while others wait
-// for the memory that it takes.
-var errStopped = errors.New("the client stopped in the middle of a request while others waited for memory")
+// errStalled means that a client stalled in the middle of a request while others wait for its
+// memory.
+var errStalled = errors.New("the client stalled in the middle of a request while other requests waited for memory")
 
 // readRequest reads one request and hands it to the handler.
 func (c *Conn) readRequest() error {
@@ -50,10 +50,10 @@ func (c *Conn) readRequest() error {
 	served := false
 	defer func() {
 		if !served {
-			r.abandon() // a panic is on its way to readLoop
+			r.abandon() // a panic is unwinding to readLoop
 		}
 	}()
-	if err = c.awaitRoom(r); err == nil {
+	if err = c.awaitResponseMemory(r); err == nil {
 		err = c.srv.handler.Serve(r)
 	}
 	served = true
@@ -64,17 +64,18 @@ func (c *Conn) readRequest() error {
 	return c.refused
 }
 
-// awaitRoom waits until there is memory for the answer. What brings records has a short one.
-func (c *Conn) awaitRoom(r *Request) error {
+// awaitResponseMemory waits until there is memory for the response. Requests with records skip the wait,
+// because their responses are small.
+func (c *Conn) awaitResponseMemory(r *Request) error {
 	if weigh := c.srv.opts.Weigh; weigh != nil {
 		if _, records := weigh(r.Header.Key, 0); records {
 			return nil
 		}
 	}
 	for unread := &c.srv.budget.unread; ; {
-		// A client that gives up closes its side behind its request, which nobody has seen as long
-		// as that waited. Many of them would keep others waiting, and the client may have gone on
-		// over another connection: a late commit would set its group back.
+		// A client that timed out has closed the connection, unnoticed while its request waited.
+		// Such requests would delay others, and the client may have continued on another
+		// connection: a late offset commit would rewind its group.
 		if c.waited && hungUp(c.socket) {
 			return errGone
 		}
@@ -90,16 +91,16 @@ func (c *Conn) awaitRoom(r *Request) error {
 func (c *Conn) readSize() (int64, error) {
 	if _, err := io.ReadFull(c.br, c.prefix[:]); err != nil {
 		if errors.Is(err, io.ErrUnexpectedEOF) {
-			return 0, fmt.Errorf("connection ended inside a frame's length: %w", err)
+			return 0, fmt.Errorf("connection closed in the middle of a frame's size: %w", err)
 		}
 		return 0, err
 	}
 	size := int64(int32(binary.BigEndian.Uint32(c.prefix[:])))
 	if least, most := c.frameBounds(); size < least || size > most {
 		if c.sealed == nil && beginsTLS(c.prefix) {
-			return 0, &ProtocolError{errors.New("the client encrypts, and the listener does not")}
+			return 0, &ProtocolError{errors.New("the client uses TLS, but the listener is plaintext; check the client's security.protocol")}
 		}
-		return 0, &ProtocolError{fmt.Errorf("frame of %d bytes, allowed are %d to %d",
+		return 0, &ProtocolError{fmt.Errorf("request size %d is outside the allowed range of %d to %d bytes",
 			size, least, min(most, c.srv.opts.FrameBytesMax))}
 	}
 	return size, nil
@@ -109,7 +110,7 @@ func (c *Conn) readSize() (int64, error) {
 // nothing stays claimed.
 func (c *Conn) readFrame(r *Request, size int64) (err error) {
 	r.Conn = c
-	r.done, r.silent, r.answer, r.release, r.Seconds, r.holder = false, false, 0, nil, nil, nil
+	r.done, r.silent, r.answer, r.release, r.Seconds, r.onTimeout = false, false, 0, nil, nil, nil
 	r.outcome.Store(unsettled)
 	r.limit.Store(0)
 	r.Cut = size > c.srv.opts.FrameBytesMax
@@ -117,7 +118,7 @@ func (c *Conn) readFrame(r *Request, size int64) (err error) {
 	if r.Cut {
 		receive = c.receiveCut
 	}
-	if c.tokenBytes > 0 && c.shut() {
+	if c.tokenBytes > 0 && c.unauthenticated() {
 		r.Cut, receive = size > max(c.tokenBytes, shortBytes), c.receive
 		if r.Cut {
 			receive = c.receiveBeginning
@@ -128,26 +129,26 @@ func (c *Conn) readFrame(r *Request, size int64) (err error) {
 	}
 	r.began = time.Now()
 	c.srv.metrics.bytesIn.Add(float64(size) + 4)
-	if err := c.disturb(); err != nil {
-		c.giveUp(r)
+	if err := c.injectFaults(); err != nil {
+		c.discard(r)
 		return err
 	}
 	if err := c.parse(r); err != nil {
-		c.giveUp(r)
+		c.discard(r)
 		return &ProtocolError{fmt.Errorf("request header: %w", err)}
 	}
 	added := c.outbox.add(r)
 	c.reading.Store(0)
 	if !added {
-		c.giveBack(r)
+		c.releaseFrame(r)
 		return net.ErrClosed
 	}
 	return nil
 }
 
-// receive reads a frame. While it arrives it takes no memory from others that it does not
-// fill: a short one waits in the read buffer. A long one claims memory for all of it, so that
-// no two can wait for each other, and gives it up if it does not go on.
+// receive reads a frame without holding memory that a stalled client does not fill. A short frame
+// waits in the read buffer. A long one claims its full size, so that two cannot deadlock, and
+// releases the claim if the client stalls.
 func (c *Conn) receive(r *Request, size int) error {
 	if size <= shortBytes {
 		if err := c.await(size); err != nil {
@@ -155,7 +156,7 @@ func (c *Conn) receive(r *Request, size int) error {
 		}
 		want := claim{c.srv.budget.short, int64(size)}
 		if c.short.Load()+want.bytes > shortBytes {
-			want = c.want(size) // much of this connection is under way already
+			want = c.want(size) // the connection has used up its share of the short pool
 		}
 		if err := c.claim(r, want); err != nil {
 			return err
@@ -168,7 +169,7 @@ func (c *Conn) receive(r *Request, size int) error {
 		return err
 	}
 	want := c.want(size)
-	var part []byte // what came before the client stopped
+	var part []byte // what arrived before the client stalled
 	for {
 		if err := c.claim(r, want); err != nil {
 			c.dropPart(part)
@@ -184,10 +185,10 @@ func (c *Conn) receive(r *Request, size int) error {
 			return nil
 		}
 		have += n
-		if err == errStopped && c.srv.budget.parts.TryAcquire(int64(have)) { //nolint:errorlint // fill returns it as it is
+		if err == errStalled && c.srv.budget.parts.TryAcquire(int64(have)) { //nolint:errorlint // fill returns it as it is
 			part, err = bytes.Clone(frame[:have]), nil
 		}
-		c.giveUp(r)
+		c.discard(r)
 		if err != nil {
 			return err
 		}
@@ -199,11 +200,11 @@ func (c *Conn) receive(r *Request, size int) error {
 	}
 }
 
-// receiveCut reads a frame that is too long for the node, and keeps what it needs to say so.
+// receiveCut reads an oversized frame and keeps only what the error response needs.
 func (c *Conn) receiveCut(r *Request, size int) error {
-	frame, err := protocol.CutRequest(bufio.NewReader(io.LimitReader(patient{c}, int64(size))), shortBytes)
+	frame, err := protocol.CutRequest(bufio.NewReader(io.LimitReader(deadlineReader{c}, int64(size))), shortBytes)
 	if err != nil {
-		return &ProtocolError{fmt.Errorf("allowed are %d bytes: %w", c.srv.opts.FrameBytesMax, err)}
+		return &ProtocolError{fmt.Errorf("request exceeds the limit of %d bytes: %w", c.srv.opts.FrameBytesMax, err)}
 	}
 	if err := c.claim(r, claim{c.srv.budget.others, int64(len(frame))}); err != nil {
 		return err
@@ -213,21 +214,21 @@ func (c *Conn) receiveCut(r *Request, size int) error {
 	return c.expectBy(time.Time{})
 }
 
-// patient reads from a connection whose client sends something in time.
-type patient struct{ c *Conn }
+// deadlineReader is a reader that applies Options.PieceTimeout to each read.
+type deadlineReader struct{ c *Conn }
 
 // Read implements io.Reader.
-func (p patient) Read(b []byte) (int, error) {
+func (p deadlineReader) Read(b []byte) (int, error) {
 	if err := p.c.expectBy(time.Now().Add(p.c.srv.opts.PieceTimeout)); err != nil {
 		return 0, err
 	}
 	return p.c.br.Read(b)
 }
 
-// giveUp ends a request that is not queued.
-func (c *Conn) giveUp(r *Request) {
+// discard releases a request that is not queued.
+func (c *Conn) discard(r *Request) {
 	c.reading.Store(0)
-	c.giveBack(r)
+	c.releaseFrame(r)
 }
 
 func (c *Conn) dropPart(part []byte) {
@@ -237,11 +238,10 @@ func (c *Conn) dropPart(part []byte) {
 	}
 }
 
-// want returns what a request has to claim that is not short, by its first bytes, which are
-// in the read buffer.
+// want returns the claim for a long request, based on its first bytes in the read buffer.
 func (c *Conn) want(size int) claim {
 	b := c.srv.budget
-	if c.tokenBytes > 0 && c.shut() {
+	if c.tokenBytes > 0 && c.unauthenticated() {
 		return claim{b.tokens, int64(size)}
 	}
 	want := claim{b.others, int64(size)}
@@ -278,7 +278,7 @@ func (c *Conn) claim(r *Request, want claim) error {
 	return nil
 }
 
-// await returns when n bytes are in the read buffer, which has room for them.
+// await returns when n bytes are in the read buffer. n must fit the buffer.
 func (c *Conn) await(n int) error {
 	if c.br.Buffered() >= n {
 		return nil
@@ -292,9 +292,8 @@ func (c *Conn) await(n int) error {
 	return c.expectBy(time.Time{})
 }
 
-// fill reads the rest of a frame in pieces, each of which must be there in time. It gives
-// up with errStopped if the client stops while others wait for credits, and may be called
-// again for what is missing.
+// fill reads the rest of a frame in pieces, each with a deadline. It returns errStalled if the
+// client stalls while others wait for credits, and may then be called again for the remainder.
 func (c *Conn) fill(frame []byte, credits *runtime.Credits) (n int, err error) {
 	if len(frame) <= c.br.Buffered() {
 		return io.ReadFull(c.br, frame)
@@ -303,7 +302,7 @@ func (c *Conn) fill(frame []byte, credits *runtime.Credits) (n int, err error) {
 		piece := frame[n:min(len(frame), n+pieceBytes)]
 		now := time.Now()
 		last := now.Add(c.srv.opts.PieceTimeout)
-		for wait := stopsFirst; len(piece) > 0; wait = min(2*wait, stopsLast) {
+		for wait := stallFirst; len(piece) > 0; wait = min(2*wait, stallLast) {
 			by := now.Add(wait)
 			tooLate := !by.Before(last)
 			if tooLate {
@@ -320,8 +319,8 @@ func (c *Conn) fill(frame []byte, credits *runtime.Credits) (n int, err error) {
 			if !errors.Is(err, os.ErrDeadlineExceeded) || tooLate || c.ctx.Err() != nil {
 				return n, err
 			}
-			if some < goesOnBytes && credits.Waiting() {
-				return n, errStopped
+			if some < progressBytes && credits.Waiting() {
+				return n, errStalled
 			}
 			now = time.Now()
 		}
@@ -329,8 +328,8 @@ func (c *Conn) fill(frame []byte, credits *runtime.Credits) (n int, err error) {
 	return n, c.expectBy(time.Time{})
 }
 
-// expectBy sets the reader's deadline, zero for none. Fail sets one as well, after it has
-// ended the context: whoever comes second sees what the other did.
+// expectBy sets the read deadline; zero means none. Fail cancels the context before it sets its own
+// deadline, so checking the context afterwards cannot miss a Fail.
 func (c *Conn) expectBy(deadline time.Time) error {
 	if err := c.nc.SetReadDeadline(deadline); err != nil {
 		return err
@@ -338,8 +337,8 @@ func (c *Conn) expectBy(deadline time.Time) error {
 	return c.ctx.Err()
 }
 
-// Pause keeps the connection from being read for a while, once the request that is being
-// handled is answered. Only the reader goroutine may call it.
+// Pause stops reading the connection for d after the current request. Only the reader goroutine may
+// call it.
 func (c *Conn) Pause(d time.Duration) { c.paused = d }
 
 func (c *Conn) pause() error {

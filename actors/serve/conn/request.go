@@ -10,27 +10,26 @@ import (
 	"chronik/protocol"
 )
 
-// Request is one request of a connection, from its frame to its response. It
-// belongs to the reader until the handler returns, and to whoever promised
-// the response after that. Exactly one of Respond, RespondBuffers,
-// RespondNothing and Abort must be called, once; nothing of the request may
-// be used afterwards.
+// Request is one request of a connection, from its frame to its response. It belongs to the reader
+// until the handler returns, and then to the code that will respond. Exactly one of Respond,
+// RespondBuffers, RespondNothing and Abort must be called, once. The request must not be used
+// afterwards.
 type Request struct {
 	Conn   *Conn
 	Header protocol.RequestHeader
 	Body   []byte // the request after its header; aliases the frame
-	Cut    bool   // its records were left out, because it is longer than Options.FrameBytesMax; see also [Conn.ExpectToken]
+	Cut    bool   // its records were dropped because it exceeds Options.FrameBytesMax; see also [Conn.ExpectToken]
 	State  any    // the handler's reusable per-request state; survives recycling
-	// Seconds, if the handler sets it, is told how long the request took: from
-	// its last byte here to the last byte of its response.
+	// Seconds, if the handler sets it, observes the time from the request's last byte to the
+	// response's last byte.
 	Seconds prometheus.Observer
 
-	frame   *protocol.Frame // pooled memory behind Body and Header
-	claim   claim           // of the node's budget; guarded by the outbox's lock while it is queued
-	began   time.Time       // when all of it was there
-	outcome atomic.Int32
-	limit   atomic.Int64 // nanoseconds that holder has for the answer, 0 for no limit
-	holder  Holder
+	frame     *protocol.Frame // pooled memory behind Body and Header
+	claim     claim           // of the node's budget; guarded by the outbox's lock while it is queued
+	began     time.Time       // when its last byte arrived
+	outcome   atomic.Int32
+	limit     atomic.Int64 // the timeout in nanoseconds, 0 for none
+	onTimeout TimeoutHandler
 
 	// The response. Written before done is set under the outbox lock.
 	done    bool
@@ -60,26 +59,25 @@ func (r *Request) RespondBuffers(bufs [][]byte, release func()) {
 	r.settle(false, release)
 }
 
-// RespondNothing ends a request that has no response: a produce with acks=0.
+// RespondNothing finishes a request that has no response: a Produce with acks=0.
 func (r *Request) RespondNothing() {
 	r.bufs = r.bufs[:0]
 	r.settle(true, nil)
 }
 
-// Abort ends the request by closing its connection: for requests that cannot
-// be answered in the protocol.
+// Abort finishes the request by closing its connection. It is for failures that the protocol cannot
+// express.
 func (r *Request) Abort(reason error) {
 	r.Conn.Fail(reason)
 	r.RespondNothing()
 }
 
-// freeBytes is the most that a request may take while it waits without a claim on what
-// there is for those that do.
+// freeBytes is the most that a request may hold while parked without a claim on Budget.waiting.
 const freeBytes = 2 * shortBytes
 
-// Park tells that the request waits until something happens, and takes so many bytes beside
-// its frame meanwhile. It does not count any more among those that others wait for. Without
-// room for it the answer is false: the request has to be answered at once.
+// Park moves the claim of a request that is about to wait to the pool of parked requests, so that
+// it blocks no others. bytes is what it holds in addition to its frame. If Park returns false,
+// there is no memory and the handler must respond immediately.
 func (r *Request) Park(bytes int64) bool {
 	b := r.Conn.srv.budget
 	if bytes += int64(len(r.frame.Bytes())); bytes <= freeBytes && r.claim.from == b.short {
@@ -95,8 +93,8 @@ func (r *Request) Park(bytes int64) bool {
 	return true
 }
 
-// DropFrame gives the request's memory back before it is answered. Body must not be used
-// any more, nor what aliases it.
+// DropFrame releases the request's memory before the response. Body, and anything that aliases it,
+// must not be used afterwards.
 func (r *Request) DropFrame() {
 	frame := r.frame
 	r.exchange(claim{})
@@ -117,19 +115,18 @@ func (r *Request) exchange(by claim) {
 	r.Conn.release(&old)
 }
 
-// What has become of a request.
+// Values of Request.outcome.
 const (
 	unsettled int32 = iota
 	settled
-	// abandoned: its handler panicked. An answer that somebody had been
-	// promised comes too late and is thrown away.
+	// abandoned: the handler panicked. A later response is discarded.
 	abandoned
-	// replaced: somebody was late with the answer, and another request is answered.
+	// replaced: the request timed out, and a substitute is answered instead.
 	replaced
 )
 
-// abandon ends a request whose handler panicked, if it is not answered. Memory
-// that a late answer may still write to is left alone.
+// abandon finishes an unanswered request whose handler panicked. It does not recycle memory that a
+// later response may still write to.
 func (r *Request) abandon() {
 	if r.outcome.CompareAndSwap(unsettled, abandoned) {
 		r.silent = true
@@ -145,7 +142,7 @@ func (r *Request) settle(silent bool, release func()) {
 		switch {
 		case r.outcome.Load() == abandoned:
 		case r.outcome.CompareAndSwap(replaced, settled):
-			r.giveBackLate()
+			r.releaseTimedOut()
 		default:
 			panic("conn: a request was answered twice")
 		}

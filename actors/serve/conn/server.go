@@ -20,45 +20,45 @@ import (
 
 // Options configure a [Server].
 type Options struct {
-	// Name is the listener's name, as Metadata answers for it.
+	// Name is the listener's name in the cluster metadata.
 	Name string
-	// TLS encrypts connections; nil: they are not.
+	// TLS encrypts connections. nil means plaintext.
 	TLS *TLS
-	// Login has clients log in before they are served; see [Conn.Admit].
+	// Login requires clients to authenticate with SASL; see [Conn.Admit].
 	Login bool
-	// FrameBytesMax is the largest request frame; a larger one ends its
-	// connection before any memory is taken. 0 means 100 MiB, as in Kafka.
+	// FrameBytesMax is the largest request frame. A larger one closes its connection before any
+	// memory is claimed, unless CutBytesMax applies. 0 means 100 MiB, as in Kafka.
 	FrameBytesMax int64
-	// CutBytesMax is the length up to which longer requests are handled without their
-	// records, so that clients are told what is wrong. 0 means none are.
+	// CutBytesMax is the size up to which an oversized request is handled without its records, so
+	// that the client receives an error. 0 disables that.
 	CutBytesMax int64
-	// Weigh returns how much memory a long request takes once it is decoded, and if it
-	// brings records. nil means as much as its frame, and that it does not.
+	// Weigh returns the memory that a long request takes once decoded, and whether it carries
+	// records. nil means the frame's size, and no records.
 	Weigh func(key protocol.APIKey, frame int64) (bytes int64, records bool)
-	// PieceTimeout is how long a client may take for each MiB of a frame, or what
-	// there is of one. 0 means 30 s, after which clients give a request up themselves.
+	// PieceTimeout is how long a client may take to send each MiB of a frame. 0 means 30 s, the
+	// clients' own request timeout.
 	PieceTimeout time.Duration
-	// IdleTimeout ends a connection without requests. 0 means [IdleTimeout].
+	// IdleTimeout closes a connection without requests. 0 means [IdleTimeout].
 	IdleTimeout time.Duration
-	// UnreadBytes are how many bytes of answers a client may leave unread before no more
-	// of its requests are read. 0 means 256 KiB.
+	// UnreadBytes is how many response bytes a client may leave unread before the server stops
+	// reading its requests. 0 means 256 KiB.
 	UnreadBytes int64
-	// UnreadTimeout ends the connection of a client that has answers and takes none of
-	// them. 0 means 5 minutes.
+	// UnreadTimeout closes the connection of a client that reads none of its responses. 0 means 5
+	// minutes.
 	UnreadTimeout time.Duration
-	// LastWriteTimeout is how long a client may take for an answer once its
-	// connection is to end. 0 means 2 s.
+	// LastWriteTimeout is how long a client may take to read a response once its connection is
+	// closing. 0 means 2 s.
 	LastWriteTimeout time.Duration
-	// RequestsPerConn is how many requests of one connection may be
-	// unanswered before its socket is not read any more. 0 means 128.
+	// RequestsPerConn is how many requests of a connection may be pending before the server stops
+	// reading it. 0 means 128.
 	RequestsPerConn int
-	// ConnsMax is the largest number of open connections. A further one takes the place
-	// of the one that has been without requests for the longest time, [Options.SpareIdle]
-	// at least, or is closed at once. 0 means 20,000.
+	// ConnsMax bounds the open connections. A further one evicts the longest idle connection, if
+	// that has been idle for [Options.SpareIdle], and is otherwise closed immediately. 0 means
+	// 20,000.
 	ConnsMax int
-	// SpareIdle is how long a connection may be idle in any case. 0 means 10 s.
+	// SpareIdle is how long an idle connection is safe from eviction. 0 means 10 s.
 	SpareIdle time.Duration
-	// Faults is the chaos seam; nil means that there is none.
+	// Faults injects faults for chaos tests. It may be nil.
 	Faults *Faults
 	Logger zerolog.Logger
 }
@@ -90,8 +90,7 @@ type Server struct {
 	handler Handler
 	budget  *Budget
 	metrics *Metrics
-	// refusals tells of clients that are not let in, of a few each second: they may come again
-	// and again.
+	// refusals logs only a few failed authentications per second, because clients retry.
 	refusals zerolog.Logger
 	frames   protocol.BufferPool // of all connections: an idle one holds none
 	ctx      context.Context     //nolint:containedctx // the server's lifetime
@@ -102,11 +101,11 @@ type Server struct {
 
 	mu    sync.Mutex // guards the rest
 	conns map[*Conn]struct{}
-	// leaving are connections without a client, some of whose requests are not done.
+	// leaving holds closed connections that still have pending requests.
 	leaving map[*Conn]struct{}
 
-	lent    atomic.Int64  // claimed by requests whose answers were late and are not there yet
-	crowded chan struct{} // of 1: unread answers take too much
+	lent    atomic.Int64  // claimed by timed-out requests whose handlers have not finished
+	crowded chan struct{} // signals that unread responses take too much memory
 }
 
 // NewServer creates a server for an open listener. The budget is shared between the
@@ -135,8 +134,8 @@ func (s *Server) Serve() error {
 			if s.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return nil //nolint:nilerr // closed on purpose
 			}
-			// Out of descriptors, most likely: wait for some to be closed.
-			s.opts.Logger.Error().Err(err).Msg("accept")
+			// Most likely out of file descriptors: wait for some to be closed.
+			s.opts.Logger.Error().Err(err).Msg("failed to accept a connection")
 			if runtime.Sleep(s.ctx, backoff) != nil {
 				return nil //nolint:nilerr // likewise
 			}
@@ -171,10 +170,10 @@ func (s *Server) start(nc net.Conn) {
 		delete(s.leaving, c)
 		s.mu.Unlock()
 	})
-	s.mu.Unlock() // Stop comes before this or after it, and Wait after Stop
+	s.mu.Unlock() // held so far, so that wg.Go cannot race with Stop and Wait
 }
 
-// run starts what Wait waits for, unless the server was stopped.
+// run starts a goroutine that Wait waits for, unless the server is stopped.
 func (s *Server) run(f func()) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -185,7 +184,7 @@ func (s *Server) run(f func()) bool {
 	return true
 }
 
-// left notes that a connection has no client any more.
+// left records that a connection's socket is closed.
 func (s *Server) left(c *Conn) {
 	s.mu.Lock()
 	delete(s.conns, c)
@@ -205,8 +204,7 @@ func (s *Server) Stop() {
 	}
 }
 
-// Wait waits after Stop until every connection has ended, at most until ctx
-// does.
+// Wait waits, after Stop, until every connection has finished or ctx is done.
 func (s *Server) Wait(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() {
@@ -250,14 +248,14 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		opened:     counter("opened_total", "Client connections accepted."),
 		refused:    counter("refused_total", "Client connections refused because too many were open."),
-		crowdedOut: counter("crowded_out_total", "Client connections closed because others needed what they held."),
-		unwanted:   counter("failed_logins_total", "Client connections closed because the client could not prove who it is."),
+		crowdedOut: counter("crowded_out_total", "Client connections evicted to free memory or a connection slot."),
+		unwanted:   counter("failed_logins_total", "Client connections closed because authentication failed."),
 		violations: counter("protocol_violations_total", "Client connections closed for violating the protocol."),
 		panics:     counter("panics_total", "Requests whose handling panicked; each is a bug."),
 		bytesIn:    counter("received_bytes_total", "Request bytes received."),
 		bytesOut:   counter("sent_bytes_total", "Response bytes sent."),
 		open: prometheus.NewGauge(prometheus.GaugeOpts{
-			Namespace: "chronik", Subsystem: "conn", Name: "open", Help: "Client connections open now.",
+			Namespace: "chronik", Subsystem: "conn", Name: "open", Help: "Open client connections.",
 		}),
 	}
 	reg.MustRegister(m.open)

@@ -43,8 +43,8 @@ const (
 	sealedBytes = 128 << 10
 )
 
-// sealed writes to an encrypted connection: short pieces share a record, and records a system
-// call. It holds memory only while something is written.
+// sealed buffers writes to a TLS connection, so that small writes share a TLS record and records
+// share a system call. It holds memory only during a write.
 type sealed struct {
 	tls  *tls.Conn
 	wire *wire
@@ -75,7 +75,7 @@ func (s *sealed) Flush() error {
 	return errors.Join(err, s.wire.let())
 }
 
-// wire is the connection below the encryption.
+// wire is the connection underneath TLS.
 type wire struct {
 	net.Conn
 	mu  sync.Mutex // alerts come from the reader
@@ -112,7 +112,7 @@ func (w *wire) Write(p []byte) (int, error) {
 	return w.out.Write(p)
 }
 
-// encrypt wraps the connection in TLS. The handshake follows in shakeHands.
+// encrypt wraps the connection in TLS. The handshake follows in handshake.
 func (c *Conn) encrypt(config *tls.Config) {
 	w := &wire{Conn: c.nc}
 	tc := tls.Server(w, config)
@@ -120,8 +120,8 @@ func (c *Conn) encrypt(config *tls.Config) {
 	c.br.Reset(tc)
 }
 
-// shakeHands runs the TLS handshake and authenticates the client certificate, if there is one.
-func (c *Conn) shakeHands() error {
+// handshake runs the TLS handshake and authenticates the client certificate, if there is one.
+func (c *Conn) handshake() error {
 	opts := c.srv.opts.TLS
 	ctx, cancel := context.WithTimeout(c.ctx, opts.Timeout)
 	defer cancel()
@@ -132,7 +132,7 @@ func (c *Conn) shakeHands() error {
 		var plain tls.RecordHeaderError
 		switch {
 		case errors.As(err, &plain):
-			return &ProtocolError{errors.New("the client does not encrypt, and the listener does")}
+			return &ProtocolError{errors.New("the listener requires TLS, but the client sent plaintext; check the client's security.protocol")}
 		case errors.Is(err, io.EOF), errors.Is(err, context.Canceled):
 			return err
 		}

@@ -26,12 +26,12 @@ func (c *Conn) receiveBeginning(r *Request, size int) error {
 		return err
 	}
 	rest := int64(size - shortBytes)
-	_, err := bufio.NewReader(io.LimitReader(patient{c}, rest)).Discard(int(rest))
+	_, err := bufio.NewReader(io.LimitReader(deadlineReader{c}, rest)).Discard(int(rest))
 	if err == nil {
 		err = c.expectBy(time.Time{})
 	}
 	if err != nil {
-		c.giveUp(r)
+		c.discard(r)
 	}
 	return err
 }

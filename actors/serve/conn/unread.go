@@ -11,35 +11,32 @@ import (
 )
 
 const (
-	// unreadShare is how many times the bytes for long requests of a kind there are for
-	// answers that clients have not taken.
+	// unreadShare sizes the memory for unread responses as a multiple of the budget.
 	unreadShare = 2
-	// stuckAfter is how long a client has to take nothing before its connection gives way
-	// to others.
+	// stuckAfter is how long a client must have read nothing before its connection may be evicted.
 	stuckAfter = time.Second
-	// crowdedInterval is how often a server looks after its connections while unread
-	// answers take too much.
+	// crowdedInterval replaces watchInterval while unread responses take too much memory.
 	crowdedInterval = 100 * time.Millisecond
 )
 
-var errCrowded = errors.New("the client does not read its answers, and others need the memory")
+var errCrowded = errors.New("evicted: the client is not reading its responses, and memory is short")
 
-// unread counts the bytes of all answers that the clients of a node have not taken. From
-// three quarters of the limit on, connections give way whose clients take nothing: Kafka's
-// consumers do so while they process records, and come back. At the limit, requests wait
-// that may bring long answers.
+// unread counts the bytes of all responses that a node's clients have not read. Above three
+// quarters of the limit, connections whose clients read nothing are evicted; Kafka's consumers stop
+// reading while they process records, and reconnect. At the limit, requests that may have large
+// responses wait.
 type unread struct {
 	bytes atomic.Int64
 	limit int64
 
 	mu      sync.Mutex
 	servers []*Server
-	room    chan struct{} // closed when bytes are below the limit again; nil if nobody waits
+	room    chan struct{} // closed when bytes falls below the limit; nil without waiters
 }
 
 func (u *unread) crowdedFrom() int64 { return u.limit / 4 * 3 }
 
-// excess returns how many bytes are too many; it is not positive if all is well.
+// excess returns the bytes above the eviction threshold, which may be negative.
 func (u *unread) excess() int64 { return u.bytes.Load() - u.crowdedFrom() }
 
 func (u *unread) add(bytes int64) {
@@ -69,10 +66,10 @@ func (u *unread) taken(bytes int64) {
 	}
 }
 
-// full tells if there is no room for a further answer.
+// full reports whether the limit is exceeded.
 func (u *unread) full() bool { return u.bytes.Load() > u.limit }
 
-// await returns when there was room, which others may have taken again.
+// await returns once memory was available. Other requests may have taken it again.
 func (u *unread) await(ctx context.Context) error {
 	u.mu.Lock()
 	if u.room == nil {
@@ -81,7 +78,7 @@ func (u *unread) await(ctx context.Context) error {
 	room := u.room
 	u.mu.Unlock()
 	if !u.full() {
-		return nil // whoever made the room may have come before the channel
+		return nil // memory may have been freed before the channel existed
 	}
 	select {
 	case <-room:
@@ -91,16 +88,16 @@ func (u *unread) await(ctx context.Context) error {
 	}
 }
 
-// join has a server told when its connections have to give way.
+// join registers a server to be signalled when it must evict connections.
 func (u *unread) join(s *Server) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.servers = append(u.servers, s)
 }
 
-// makeRoom ends connections whose clients take nothing, until the rest has enough: those
-// first that have held most bytes for the longest time.
-func (s *Server) makeRoom(all []*Conn, now time.Time) {
+// evictStuck closes connections whose clients read nothing, until the excess is gone. It starts with
+// the largest product of bytes and time held.
+func (s *Server) evictStuck(all []*Conn, now time.Time) {
 	type holder struct {
 		c      *Conn
 		bytes  int64
@@ -113,7 +110,7 @@ func (s *Server) makeRoom(all []*Conn, now time.Time) {
 	var stuck []holder
 	for _, c := range all {
 		if since := now.Sub(c.seen.since); since >= stuckAfter {
-			bytes := c.outbox.look().unread
+			bytes := c.outbox.snapshot().unread
 			stuck = append(stuck, holder{c, bytes, float64(bytes) * since.Seconds()})
 		}
 	}

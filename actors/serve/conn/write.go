@@ -11,8 +11,8 @@ import (
 	"chronik/protocol"
 )
 
-// writeLoop writes responses until the outbox is closed and drained. After a
-// write error it goes on draining, because requests still hold memory.
+// writeLoop writes responses until the outbox is closed and drained. It continues to drain after a
+// write error, because requests still hold memory.
 func (c *Conn) writeLoop() {
 	var (
 		ready      []*Request
@@ -33,7 +33,7 @@ func (c *Conn) writeLoop() {
 		}
 		if len(bufs) > 0 && !broken {
 			if c.failed.Load() != nil {
-				c.hurryWrite()
+				c.limitWrite()
 			}
 			n, err := writeSharing(c.out, bufs, &turn, &c.written)
 			c.srv.metrics.bytesOut.Add(float64(n))
@@ -53,7 +53,7 @@ func (c *Conn) writeLoop() {
 // finish releases all that a written request holds.
 func (c *Conn) finish(r *Request) {
 	if r.outcome.Load() == abandoned {
-		c.release(&r.claim) // who was promised the answer may still read the frame
+		c.release(&r.claim) // the handler may still read the frame
 		return
 	}
 	if r.Seconds != nil {
@@ -68,11 +68,11 @@ func (c *Conn) finish(r *Request) {
 	if cap(r.encoded) > keptResponseBytes {
 		r.encoded = nil
 	}
-	c.giveBack(r)
+	c.releaseFrame(r)
 }
 
-// giveBack returns the memory of a frame that nobody uses, and its claim.
-func (c *Conn) giveBack(r *Request) {
+// releaseFrame releases a request's frame, which must be unused, and its claim.
+func (c *Conn) releaseFrame(r *Request) {
 	r.Header, r.Body = protocol.RequestHeader{}, nil
 	if r.frame != nil {
 		r.frame.Release()
@@ -88,15 +88,13 @@ func (c *Conn) release(held *claim) {
 	held.release()
 }
 
-// turnBytes is how much is written without a pause for others: about half a millisecond
-// of processor time.
+// turnBytes is how much is written between yields: about half a millisecond of CPU time.
 const turnBytes = 512 << 10
 
-// writeSharing writes bufs and, if they are large, lets other threads have the processor
-// in between. A thread that wakes up on a busy machine is not served before the one that
-// runs pauses or, at the scheduler's next tick, has had its time: up to 4 ms on Linux.
-// A record that is produced while somebody reads much would wait as long at each hop.
-// turn is memory of the caller that is used again, turns counts what was taken.
+// writeSharing writes bufs and yields the CPU between large chunks. On a busy machine, a thread
+// that wakes up waits until the running one blocks or its time slice ends: up to 4 ms on Linux.
+// Without the yields, a produced record would wait that long at each hop while a consumer reads in
+// bulk. turn is reusable scratch memory, and turns counts the chunks written.
 func writeSharing(w io.Writer, bufs net.Buffers, turn *net.Buffers, turns *atomic.Int64) (written int64, err error) {
 	for {
 		size, n := 0, 0

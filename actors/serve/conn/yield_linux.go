@@ -2,8 +2,8 @@ package conn
 
 import "syscall"
 
-// yieldProcessor lets threads run that wait for this one's processor, of any process. Go's
-// scheduler only knows its own.
+// yieldProcessor yields this thread's CPU to threads of any process. runtime.Gosched yields only to
+// goroutines.
 func yieldProcessor() {
 	syscall.Syscall(syscall.SYS_SCHED_YIELD, 0, 0, 0) //nolint:errcheck // it cannot fail
 }

@@ -8,8 +8,8 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// noAuthorizer is Kafka's sentence. Tools ask for ACLs also where there are none, and go on
-// when they are told so: MirrorMaker does it every ten minutes.
+// noAuthorizer is Kafka's message. Tools request ACLs even where none are enforced, and continue
+// after this error. MirrorMaker does so every ten minutes.
 const noAuthorizer = "No Authorizer is configured."
 
 // alterACLs proposes a change, unless there is none.
@@ -18,7 +18,7 @@ func (h *Handler) alterACLs(ctx context.Context, cmd *metafsm.AlterACLs) itemRes
 	case len(cmd.Add)+len(cmd.Remove) == 0:
 		return itemResult{}
 	case !h.opts.Metadata.Image().HasACLs():
-		return rejection(kerr.UnsupportedVersion, "There can be ACLs once all nodes run this version and 'chronik cluster features upgrade' was run.")
+		return rejection(kerr.UnsupportedVersion, "ACLs require feature level 2. Upgrade all nodes, then run 'chronik cluster features upgrade'.")
 	}
 	return h.propose(ctx, cmd)
 }

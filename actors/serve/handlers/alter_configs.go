@@ -8,8 +8,7 @@ import (
 	"chronik/cluster/topicconfig"
 )
 
-// alterConfigs serves AlterConfigs 0-2: what is given becomes all that a topic or a
-// broker sets itself.
+// alterConfigs serves AlterConfigs. The request replaces all overrides of a topic or broker.
 func (h *Handler) alterConfigs(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.AlterConfigsRequest)
 	resp := q.ResponseKind().(*kmsg.AlterConfigsResponse)

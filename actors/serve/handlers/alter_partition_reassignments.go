@@ -13,22 +13,20 @@ import (
 	"chronik/cluster/placement"
 )
 
-// alterPartitionReassignments serves AlterPartitionReassignments 0-1 (KIP-455,
-// KIP-860).
+// alterPartitionReassignments serves AlterPartitionReassignments (KIP-455, KIP-860).
 //
-// Behavior: a partition gets other replicas by moving to a shard that has them,
-// online (R17). The answer comes when the move is decided. A partition that moves
-// already is sent to the new place instead, and null replicas leave it where it
-// is.
+// A partition changes its replicas by moving online to a shard that has them (R17). The response
+// follows once the move is committed to the metadata. A move in progress is redirected, and null
+// replicas cancel it.
 //
-// Version notes: v1 can forbid that the number of replicas changes.
+// Version notes: v1 can forbid a change of the replication factor.
 func (h *Handler) alterPartitionReassignments(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.AlterPartitionAssignmentsRequest)
 	resp := q.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	resp.AllowReplicationFactorChange = q.AllowReplicationFactorChange
 	ctx, cancel := within(r, q.TimeoutMillis)
 	defer cancel()
-	if err := h.opts.Metadata.Confirm(ctx); err != nil { // this node may be behind
+	if err := h.opts.Metadata.Confirm(ctx); err != nil { // this node's metadata may be stale
 		resp.ErrorCode, resp.ErrorMessage = h.count(codeOf(err)), new(err.Error())
 		return resp
 	}
@@ -54,13 +52,13 @@ type reassign struct {
 	h          *Handler
 	topic      string
 	index      int32
-	replicas   []int32 // nil: give the move up
+	replicas   []int32 // nil cancels the move
 	keepFactor bool
 }
 
-// run plans and proposes, again if the metadata were overtaken. The plan would do on the
-// image that it was made for, so whatever is refused was overtaken: a move that ends gives
-// the partition another id.
+// run plans and proposes the move, and retries if the metadata changed meanwhile. The plan is valid
+// on its own image, so any rejection means that the image is stale. For example, a completed move
+// changes the partition's id.
 func (a *reassign) run(ctx context.Context) itemResult {
 	for range planAttempts {
 		image := a.h.opts.Metadata.Image()
@@ -84,14 +82,14 @@ func (a *reassign) run(ctx context.Context) itemResult {
 			return itemResult{}
 		}
 	}
-	return rejection(kerr.RequestTimedOut, "the cluster's metadata changed too often meanwhile")
+	return rejection(kerr.RequestTimedOut, "The cluster metadata changed repeatedly during the request. Retry.")
 }
 
-// plan returns the commands that bring the partition where it shall be.
+// plan returns the commands that move the partition to the requested replicas.
 func (a *reassign) plan(image *metafsm.Image) ([]metafsm.Command, itemResult) {
 	t := image.Topic(a.topic)
 	if t == nil || a.index < 0 || int(a.index) >= len(t.Partitions) {
-		return nil, rejection(kerr.UnknownTopicOrPartition, "There is no partition %d of topic '%s'.", a.index, a.topic)
+		return nil, rejection(kerr.UnknownTopicOrPartition, "Partition %d of topic '%s' does not exist.", a.index, a.topic)
 	}
 	p := t.Partitions[a.index]
 	m := image.Move(p.ID)

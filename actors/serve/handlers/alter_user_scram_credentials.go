@@ -14,7 +14,7 @@ import (
 	"chronik/protocol/scram"
 )
 
-// alterUserScramCredentials serves AlterUserScramCredentials 0. Passwords arrive salted, and the
+// alterUserScramCredentials serves AlterUserScramCredentials. Passwords arrive salted, and the
 // stored keys do not suffice to authenticate.
 func (h *Handler) alterUserScramCredentials(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.AlterUserSCRAMCredentialsRequest)
@@ -94,7 +94,7 @@ func planUpsertion(image *metafsm.Image, cmd *metafsm.SetCredentials, u *kmsg.Al
 	case keysOnly != nil:
 		return planKeys(image, cmd, u, keysOnly, secrets)
 	case len(u.Salt) == 0 || len(u.SaltedPassword) == 0:
-		return rejection(kerr.UnacceptableCredential, "A salt and a salted password are needed")
+		return rejection(kerr.UnacceptableCredential, "A salt and a salted password are required")
 	}
 	keys := m.KeysOf(u.SaltedPassword, u.Salt, int(u.Iterations))
 	return planCredential(image, cmd, metafsm.NewCredential(u.Name, &keys))

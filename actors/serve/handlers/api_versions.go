@@ -8,12 +8,10 @@ import (
 	"chronik/protocol"
 )
 
-// apiVersions serves ApiVersions 0-5.
+// apiVersions serves ApiVersions.
 //
-// Version notes: v3 is flexible and carries the client's name and version
-// (KIP-511), and the finalized features; v5 lets the client name the cluster
-// and node it expects (KIP-1242). Without them, as in older versions, nothing is
-// compared.
+// Version notes: v3 is flexible and adds the client's name and version (KIP-511) and the finalized
+// features. In v5 the client may name the cluster and node that it expects (KIP-1242).
 func (h *Handler) apiVersions(_ *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.ApiVersionsRequest)
 	resp := q.ResponseKind().(*kmsg.ApiVersionsResponse)
@@ -30,9 +28,9 @@ func (h *Handler) apiVersions(_ *conn.Request, req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-// misrouted compares the cluster and node that a client means with this one: an
-// address that it remembers may be somebody else's by now. The client then starts
-// again from its bootstrap servers.
+// misrouted compares the cluster and node that the client expects with this one, because a cached
+// address may now belong to another node. After the error the client returns to its bootstrap
+// servers.
 func (h *Handler) misrouted(q *kmsg.ApiVersionsRequest) *kerr.Error {
 	switch {
 	case q.ClusterID == nil && q.NodeID == noNode:
@@ -45,18 +43,18 @@ func (h *Handler) misrouted(q *kmsg.ApiVersionsRequest) *kerr.Error {
 	return nil
 }
 
-// noNode is the node id of a client that does not know whom it talks to.
+// noNode is the node id in the request of a client that expects no particular node.
 const noNode = -1
 
-// levelFeature is the name of the cluster's level among the features of KIP-584.
+// levelFeature is the KIP-584 feature that reports the cluster's feature level.
 const levelFeature = "chronik.level"
 
 // transactionFeature tells clients that epochs rise with each transaction (KIP-890).
 const transactionFeature = "transaction.version"
 
-// features tells which features the program supports and which the cluster has
-// finalized. Clients know transaction.version; Kafka's metadata.version would promise Kafka's
-// records, and group.version a protocol that is not served.
+// features adds the supported and finalized features. It reports transaction.version, which clients
+// use. It omits metadata.version, which would promise Kafka's metadata records, and group.version,
+// which would promise an unsupported protocol.
 func (h *Handler) features(resp *kmsg.ApiVersionsResponse) {
 	s := kmsg.NewApiVersionsResponseSupportedFeature()
 	s.Name, s.MinVersion, s.MaxVersion = levelFeature, 1, int16(h.opts.Config.MaxLevel) //nolint:gosec // small numbers
@@ -97,8 +95,8 @@ func advertised() []kmsg.ApiVersionsResponseApiKey {
 	return keys
 }
 
-// rejectApiVersions answers a version that is too new with a v0
-// body and error 35, from which the client learns what to ask instead.
+// rejectApiVersions responds to an unsupported version with a v0 body and UNSUPPORTED_VERSION. The
+// client learns from it which version to send.
 func (h *Handler) rejectApiVersions(r *conn.Request) error {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = kerr.UnsupportedVersion.Code
@@ -108,7 +106,7 @@ func (h *Handler) rejectApiVersions(r *conn.Request) error {
 	return nil
 }
 
-// validSoftwareName tells if s fits Kafka's pattern
+// validSoftwareName reports whether s matches Kafka's pattern
 // [a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])? (KIP-511).
 func validSoftwareName(s string) bool {
 	alnum := func(c byte) bool {

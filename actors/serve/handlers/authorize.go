@@ -35,7 +35,7 @@ type Permission struct {
 	Type      kmsg.ACLResourceType
 }
 
-// String returns the right as Kafka's documents write it.
+// String returns the operation and resource type in lower case.
 func (r Permission) String() string {
 	return strings.ToLower(strings.ReplaceAll(r.Operation.String()+" "+r.Type.String(), "_", " "))
 }
@@ -106,7 +106,7 @@ func (a *permissions) may(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name 
 	}
 	a.h.opts.Audit.Refused(a.conn, a.api.Key, &a.api.audit, op, kind, name)
 	a.h.denials.Info().Str("user", a.client.User).Stringer("host", a.client.Host).Stringer("operation", op).
-		Stringer("type", kind).Str("name", name).Msg("a client was refused by the ACLs; see chronik acl explain")
+		Stringer("type", kind).Str("name", name).Msg("request denied by ACLs; see chronik acl explain")
 	return false
 }
 
@@ -128,7 +128,7 @@ func (a *permissions) authorized(asked bool, kind kmsg.ACLResourceType, name str
 	return int32(a.authorizer.Allowed(a.rules, a.client, kind, name) & authz.Known(kind)) //nolint:gosec // few bits
 }
 
-// noAuthorizedOperations is the protocol's "not asked for".
+// noAuthorizedOperations is the protocol's value for "not requested".
 const noAuthorizedOperations = -2147483648
 
 // split divides the items of a request into allowed and denied ones. A non-nil list stays
@@ -166,8 +166,8 @@ type topicPermissions struct {
 // rememberedTopics bounds the topics in a connection's cache.
 const rememberedTopics = 1024
 
-// mayUse is may for the hot paths, on the connection's goroutine. The topic is t, or else has
-// that name and does not exist.
+// mayUse is a cached may for the hot paths. Call it on the connection's goroutine. t is the topic,
+// or nil if no topic of that name exists.
 func (h *Handler) mayUse(r *conn.Request, image *metafsm.Image, op kmsg.ACLOperation, t *metafsm.Topic, name []byte) bool {
 	authorizer := h.authorizerOf(r.Conn)
 	if authorizer == nil {

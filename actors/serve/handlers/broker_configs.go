@@ -11,9 +11,8 @@ import (
 	"chronik/cluster/topicconfig"
 )
 
-// alterBrokerConfig changes what a broker can be told while it runs. What is not set goes
-// back to its default, also if there is no such key: Kafka's tools clear what they may
-// have set.
+// alterBrokerConfig changes a broker's dynamic configuration. Deleting a key always succeeds, even
+// an unknown one, because Kafka's tools clear every key that they might have set.
 func (h *Handler) alterBrokerConfig(ctx context.Context, validateOnly bool, a *alteration) itemResult {
 	cmd := &metafsm.SetBrokerConfig{Replace: a.replace}
 	values := make(map[string]*string, len(a.ops))
@@ -25,7 +24,7 @@ func (h *Handler) alterBrokerConfig(ctx context.Context, validateOnly bool, a *a
 		err := topicconfig.CheckBroker(op)
 		switch {
 		case errors.Is(err, topicconfig.ErrStatic):
-			return rejection(kerr.InvalidRequest, "%s is given when the broker starts; see chronik start --help.", op.Key)
+			return rejection(kerr.InvalidRequest, "%s is not a dynamic broker configuration. See 'chronik start --help' for the settings of a node.", op.Key)
 		case err != nil:
 			return rejection(kerr.InvalidConfig, "%s", err.Error())
 		}
@@ -35,17 +34,17 @@ func (h *Handler) alterBrokerConfig(ctx context.Context, validateOnly bool, a *a
 	image := h.opts.Metadata.Image()
 	switch {
 	case a.name == "" && len(cmd.Set) == 0:
-		return itemResult{} // there are no defaults of all brokers
+		return itemResult{} // there are no cluster-wide defaults
 	case a.name == "":
-		return rejection(kerr.InvalidRequest, "Brokers are configured one by one: name one.")
+		return rejection(kerr.InvalidRequest, "Cluster-wide broker defaults are not supported. Specify a broker id.")
 	case !image.HasBrokerConfigs() && len(cmd.Set) == 0:
 		return itemResult{}
 	case !image.HasBrokerConfigs():
-		return rejection(kerr.InvalidRequest, "Brokers can be configured once all run this version and 'chronik cluster features upgrade' was run.")
+		return rejection(kerr.InvalidRequest, "Dynamic broker configuration requires feature level 2. Upgrade all nodes, then run 'chronik cluster features upgrade'.")
 	}
 	id, err := strconv.ParseInt(a.name, 10, 32)
 	if err != nil {
-		return rejection(kerr.InvalidRequest, "%q is not the id of a broker.", a.name)
+		return rejection(kerr.InvalidRequest, "%q is not a valid broker id.", a.name)
 	}
 	cmd.ID = int32(id)
 	spareAccessFlags(cmd)

@@ -11,13 +11,13 @@ import (
 	"chronik/cluster/topicconfig"
 )
 
-// configResource is the configuration that a request wants to change, once.
+// configResource identifies the resource of a configuration.
 type configResource struct {
 	kind kmsg.ConfigResourceType
 	name string
 }
 
-// configures returns why the client may not do something with a configuration, no error if it may.
+// configures returns the authorization error for an operation on a configuration, if any.
 func (a *permissions) configures(op kmsg.ACLOperation, of configResource) itemResult {
 	switch of.kind {
 	case kmsg.ConfigResourceTypeTopic:
@@ -36,18 +36,18 @@ func (a *permissions) configures(op kmsg.ACLOperation, of configResource) itemRe
 	return itemResult{}
 }
 
-// alteration is what a request wants of a resource.
+// alteration is the requested change to one resource.
 type alteration struct {
 	configResource
 
 	ops     []topicconfig.Op
-	replace bool // all that is not set returns to its default
+	replace bool // keys that are not set revert to their defaults
 }
 
-// malformed says what is wrong with an alteration whatever the keys mean.
+// malformed returns what is wrong with the alteration regardless of its keys, or "".
 func (a *alteration) malformed() string {
 	if a.kind == kmsg.ConfigResourceTypeTopic && a.name == "" {
-		return "There are no default configurations of topics: name one."
+		return "Default topic configurations are not supported. Specify a topic name."
 	}
 	named := make(map[string]bool, len(a.ops))
 	for _, op := range a.ops {
@@ -62,9 +62,8 @@ func (a *alteration) malformed() string {
 	return ""
 }
 
-// alterEach changes one resource after the other, each for itself, and returns
-// what became of them. This node may be behind: clients send changes to any node, and
-// what is appended to a list is resolved here.
+// alterEach changes the resources one by one, independently, and returns their results. It confirms
+// the metadata first: clients send changes to any node, and list appends are resolved on this one.
 func (h *Handler) alterEach(r *conn.Request, resources []alteration, validateOnly bool) []itemResult {
 	ctx, cancel := within(r, 0)
 	defer cancel()
@@ -83,7 +82,7 @@ func (h *Handler) alterEach(r *conn.Request, resources []alteration, validateOnl
 		case denied.err != nil:
 			out[i] = denied
 		case a.kind != kmsg.ConfigResourceTypeTopic && a.kind != kmsg.ConfigResourceTypeBroker:
-			out[i] = rejection(kerr.InvalidRequest, "Only configurations of topics and brokers can be changed.")
+			out[i] = rejection(kerr.InvalidRequest, "Only topic and broker configurations can be changed.")
 		case a.malformed() != "":
 			out[i] = rejection(kerr.InvalidRequest, "%s", a.malformed())
 		case unconfirmed != nil:
@@ -106,8 +105,8 @@ func planTopicConfig(image *metafsm.Image, a *alteration) (*metafsm.SetTopicConf
 	return cmd, fromResult(&res)
 }
 
-// planReplacement names the topic's id, so that the change cannot hit a
-// successor of the same name.
+// planReplacement includes the topic's id, so that the change cannot affect a recreated topic of
+// the same name.
 func planReplacement(image *metafsm.Image, a *alteration) (*metafsm.SetTopicConfig, itemResult) {
 	t := image.Topic(a.name)
 	if t == nil {
@@ -123,9 +122,8 @@ func planReplacement(image *metafsm.Image, a *alteration) (*metafsm.SetTopicConf
 	return &metafsm.SetTopicConfig{Topic: t.Name, ID: t.ID, Set: overrides(values), Replace: true}, itemResult{}
 }
 
-// alterTopicConfig proposes the planned change. Appending to and subtracting
-// from lists depends on the image that it was planned on; changes of one topic
-// at the same time are rare, and the last one wins, as with sets.
+// alterTopicConfig proposes the planned change. List appends and subtractions are resolved on the
+// current image. Of concurrent changes to one topic, which are rare, the last one wins.
 func (h *Handler) alterTopicConfig(ctx context.Context, validateOnly bool, a *alteration) itemResult {
 	if reason := metafsm.CheckTopicName(a.name); reason != "" {
 		return rejection(kerr.InvalidTopicException, "%s", reason)
@@ -139,7 +137,7 @@ func (h *Handler) alterTopicConfig(ctx context.Context, validateOnly bool, a *al
 	t := image.Topic(cmd.Topic)
 	changes := decision.Code == 0 && decision.Topic != t
 	if changes && t.Internal {
-		return rejection(kerr.InvalidRequest, "The configuration of internal topics is fixed.")
+		return rejection(kerr.InvalidRequest, "The configuration of internal topics cannot be changed.")
 	}
 	if !changes || validateOnly {
 		return fromResult(&decision)

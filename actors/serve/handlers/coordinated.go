@@ -12,14 +12,14 @@ import (
 )
 
 // Requests that wait for an actor are answered in time even if it hangs. Those that wait on
-// their connection's goroutine have a context for that, the others a conn.Holder.
+// their connection's goroutine have a context for that, the others a conn.TimeoutHandler.
 
 // respondAuthorized sends a response to an authorized request, with its denied items. resp is
 // nil for a request type that the coordinator does not know: the connection is then closed,
 // because an empty response would report success.
 func (h *Handler) respondAuthorized(r *conn.Request, rest restricted, resp kmsg.Response) {
 	if resp == nil {
-		r.Abort(&conn.ProtocolError{Err: fmt.Errorf("no coordinator serves %v", r.Header.Key)})
+		r.Abort(&conn.ProtocolError{Err: fmt.Errorf("no coordinator handles %v", r.Header.Key)})
 		return
 	}
 	if rest.complete != nil {
@@ -31,7 +31,7 @@ func (h *Handler) respondAuthorized(r *conn.Request, rest restricted, resp kmsg.
 
 // restricted is the outcome of authorizing a request to a coordinator.
 type restricted struct {
-	// answer is the whole response if nothing is left for the coordinator.
+	// answer is the whole response, if nothing is left for the coordinator.
 	answer kmsg.Response
 	// complete adds the denied items to a response and removes what the client may not see; nil
 	// if there is nothing to do. It may run concurrently for the response and for a timeout.
@@ -47,7 +47,7 @@ func addTo[T kmsg.Response](refused T, whole bool, add func(T)) restricted {
 	return restricted{complete: func(resp kmsg.Response) { add(resp.(T)) }}
 }
 
-// countCode notes the error of an answer that a coordinator made.
+// countCode counts an error code. It always returns false, so that anyErrorCode visits all codes.
 func (h *Handler) countCode(code int16) bool {
 	if code != 0 {
 		h.count(kerr.TypedErrorForCode(code))
@@ -101,14 +101,14 @@ func (c *coordinated) start(r *conn.Request) func(kmsg.Response) {
 	if c.api.timeLimit != nil {
 		limit = c.api.timeLimit(c.req)
 	}
-	r.AnswerWithin(limit, c)
+	r.RespondWithin(limit, c)
 	return func(resp kmsg.Response) { c.h.respondAuthorized(r, c.rest, resp) }
 }
 
-// Hold implements conn.Holder.
+// Hold implements conn.TimeoutHandler.
 func (c *coordinated) Hold() bool { return true }
 
-// Late implements conn.Holder. As in Kafka, the error makes the client find the coordinator again.
-func (c *coordinated) Late(r *conn.Request) {
+// RespondTimeout implements conn.TimeoutHandler. As in Kafka, the error makes the client find the coordinator again.
+func (c *coordinated) RespondTimeout(r *conn.Request) {
 	c.h.respondAuthorized(r, c.rest, c.api.fail(c.req, kerr.CoordinatorNotAvailable.Code))
 }

@@ -10,7 +10,7 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// createACLs serves CreateAcls 1-3. One that exists is a success.
+// createACLs serves CreateAcls. Creating an existing ACL succeeds.
 func (h *Handler) createACLs(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.CreateACLsRequest)
 	resp := q.ResponseKind().(*kmsg.CreateACLsResponse)

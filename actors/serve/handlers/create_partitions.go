@@ -12,7 +12,7 @@ import (
 	"chronik/cluster/placement"
 )
 
-// createPartitions serves CreatePartitions 0-3.
+// createPartitions serves CreatePartitions.
 func (h *Handler) createPartitions(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.CreatePartitionsRequest)
 	resp := q.ResponseKind().(*kmsg.CreatePartitionsResponse)
@@ -26,7 +26,7 @@ func (h *Handler) createPartitions(r *conn.Request, req kmsg.Request) kmsg.Respo
 		t := &q.Topics[i]
 		var manual [][]int32
 		if t.Assignment != nil {
-			manual = [][]int32{} // none is not the same as nothing said
+			manual = [][]int32{} // an empty assignment differs from a null one
 		}
 		for j := range t.Assignment {
 			manual = append(manual, t.Assignment[j].Replicas)
@@ -57,7 +57,7 @@ func (h *Handler) growTopic(ctx context.Context, name string, count int32, manua
 		case t == nil:
 			return nil, nil, rejection(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", name)
 		case t.Internal:
-			return nil, nil, rejection(kerr.InvalidPartitions, "The number of partitions of internal topics is fixed.")
+			return nil, nil, rejection(kerr.InvalidPartitions, "The partition count of internal topics cannot be changed.")
 		}
 		plan, err := placement.NewPlanner(image, h.opts.Config.Placement).Grow(t, int(count), manual)
 		if err != nil {

@@ -10,10 +10,10 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// createTopics serves CreateTopics 2-7.
+// createTopics serves CreateTopics.
 //
-// Version notes: v4 accepts -1 for partitions and factor, v5 answers with the
-// topic's size and configs, v7 with its id.
+// Version notes: v4 accepts -1 for partitions and replication factor, v5 returns the topic's size
+// and configuration, v7 its id.
 func (h *Handler) createTopics(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.CreateTopicsRequest)
 	resp := q.ResponseKind().(*kmsg.CreateTopicsResponse)
@@ -54,7 +54,7 @@ func (h *Handler) createTopics(r *conn.Request, req kmsg.Request) kmsg.Response 
 func (h *Handler) createRequested(create func(*topicSpec) itemResult, t *kmsg.CreateTopicsRequestTopic) itemResult {
 	spec := topicSpec{name: t.Topic, partitions: t.NumPartitions, factor: t.ReplicationFactor, configs: map[string]*string{}}
 	if isInternal(t.Topic) && h.opts.Metadata.Image().Topic(t.Topic) == nil {
-		return rejection(kerr.InvalidTopicException, "The topic '%s' is created by the cluster itself.", t.Topic)
+		return rejection(kerr.InvalidTopicException, "Topic '%s' is internal. The cluster creates it automatically.", t.Topic)
 	}
 	if len(t.ReplicaAssignment) > 0 {
 		var res itemResult

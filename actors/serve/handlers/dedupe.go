@@ -2,9 +2,8 @@ package handlers
 
 import "slices"
 
-// once returns what a request names without repetitions, in order. Kafka answers for a
-// thing once as well, however often it is named: a description can be a thousand times
-// as long as the name.
+// dedupe removes repeated items in place and keeps the order. Kafka also responds once per item. A
+// description can be a thousand times as long as its name.
 func dedupe[T any, K comparable](named []T, key func(*T) K) []T {
 	if len(named) < 2 {
 		return named
@@ -21,11 +20,10 @@ func dedupe[T any, K comparable](named []T, key func(*T) K) []T {
 	return out
 }
 
-// itself is the key of things that are nothing but a name.
+// itself is the key function for items that are their own key.
 func itself[T comparable](t *T) T { return *t }
 
-// countByKey counts how often a request names each thing, for changes that Kafka refuses
-// to make twice.
+// countByKey counts how often a request names each item, to reject duplicate changes as Kafka does.
 func countByKey[T any, K comparable](named []T, key func(*T) K) map[K]int {
 	times := make(map[K]int, len(named))
 	for i := range named {
@@ -34,7 +32,7 @@ func countByKey[T any, K comparable](named []T, key func(*T) K) map[K]int {
 	return times
 }
 
-// partitionsOf returns the partitions that a request names of each topic, sorted, never nil.
+// partitionsOf returns the requested partitions by topic. Each list is sorted and not nil.
 func partitionsOf[T any](named []T, of func(*T) (topic string, partitions []int32)) map[string][]int32 {
 	out := make(map[string][]int32, len(named))
 	for i := range named {

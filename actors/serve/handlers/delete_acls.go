@@ -13,10 +13,10 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// deletedACLsMax is how many ACLs may go by one request.
+// deletedACLsMax bounds the ACLs that one request may delete.
 const deletedACLsMax = 10_000
 
-// deleteACLs serves DeleteAcls 1-3: all ACLs that a filter matches go, together.
+// deleteACLs serves DeleteAcls. It deletes the matches of all filters atomically.
 func (h *Handler) deleteACLs(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DeleteACLsRequest)
 	resp := q.ResponseKind().(*kmsg.DeleteACLsResponse)
@@ -25,7 +25,7 @@ func (h *Handler) deleteACLs(r *conn.Request, req kmsg.Request) kmsg.Response {
 	whole := itemResult{}
 	if !h.hasACLs() {
 		whole = rejection(kerr.SecurityDisabled, noAuthorizer)
-	} else if err := h.opts.Metadata.Confirm(ctx); err != nil { // this node may be behind
+	} else if err := h.opts.Metadata.Confirm(ctx); err != nil { // this node's metadata may be stale
 		whole = fromError(err)
 	}
 	cmd, rules := &metafsm.AlterACLs{}, h.opts.Metadata.Image().ACLs()

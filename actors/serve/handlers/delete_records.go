@@ -14,12 +14,11 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// deleteRecords serves DeleteRecords 0-2 (KIP-107): the log start of partitions
-// moves forward, on all replicas alike because it goes through the shard's log.
-// It is answered when that was applied here; files go later.
+// deleteRecords serves DeleteRecords (KIP-107). The new log start offset is replicated through the
+// shard's log. The response follows once it is applied here; files are deleted later.
 //
-// Behavior: offset -1 is the high watermark. Offsets below the log start change
-// nothing. The answer is the log start afterwards.
+// Offset -1 means the high watermark. An offset below the log start changes nothing. The response
+// has the resulting log start offset.
 func (h *Handler) deleteRecords(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DeleteRecordsRequest)
 	resp := q.ResponseKind().(*kmsg.DeleteRecordsResponse)
@@ -75,8 +74,8 @@ func (h *Handler) deleteRecords(r *conn.Request, req kmsg.Request) kmsg.Response
 	return resp
 }
 
-// trim is one partition's operation on its way. It is not reused: the request
-// may have been answered before the operation is.
+// trim is the in-flight operation for one partition. It is never reused, because it may outlive its
+// request.
 type trim struct {
 	commit.Op
 	at   int
@@ -91,10 +90,10 @@ type trimmed struct {
 	res commit.Result
 }
 
-// trims has room for all operations of a request, so that none ever blocks.
+// trims is buffered for all operations of a request, so a send never blocks.
 type trims chan trimmed
 
-// collect waits for so many results, or until ctx ends.
+// collect waits for n results, or until ctx is done.
 func (c trims) collect(ctx context.Context, n int) map[int]commit.Result {
 	out := make(map[int]commit.Result, n)
 	for len(out) < n {
@@ -108,7 +107,7 @@ func (c trims) collect(ctx context.Context, n int) map[int]commit.Result {
 	return out
 }
 
-// trim proposes the new log start of one partition, or says why not.
+// trim proposes the new log start offset of one partition, or returns an error.
 func (h *Handler) trim(image *metafsm.Image, topic string, index int32, offset int64, timeout time.Duration, op *trim) *kerr.Error {
 	t := image.Topic(topic)
 	if isInternal(topic) {

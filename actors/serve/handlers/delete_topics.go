@@ -21,7 +21,7 @@ type deletion struct {
 	topic *metafsm.Topic
 }
 
-// deleteTopics serves DeleteTopics 1-6.
+// deleteTopics serves DeleteTopics.
 //
 // Behavior: each item is resolved once, on a confirmed image, and deleted by id. A topic that is
 // created or recreated during the request is not deleted. Neither is a topic that the request
@@ -150,9 +150,9 @@ func (d *deletion) byID() *metafsm.Topic {
 // unknown is the result for a topic that does not exist.
 func (d *deletion) unknown() itemResult {
 	if d.Topic != nil {
-		return rejection(kerr.UnknownTopicOrPartition, "there is no topic '%.300s'", *d.Topic)
+		return rejection(kerr.UnknownTopicOrPartition, "The topic '%.300s' does not exist.", *d.Topic)
 	}
-	return rejection(kerr.UnknownTopicID, "there is no topic with this id")
+	return rejection(kerr.UnknownTopicID, "No topic has this id.")
 }
 
 func auditDeleteTopics(d *audit.Details, _ *kmsg.DeleteTopicsRequest, resp *kmsg.DeleteTopicsResponse) {

@@ -164,7 +164,7 @@ func TestUndeclaredRequestsAreRejected(t *testing.T) {
 		"no field for the error":        {sync: serve, Needs: needs, Whole: true, fail: failTopLevel},
 		"unknown group request":         {forward: (*coordinated).toGroups, Needs: needs, fail: groupfsm.ErrorResponse},
 		"unknown transaction request":   {forward: (*coordinated).toTransactions, Needs: needs, fail: txnfsm.ErrorResponse},
-		"timeout of an unknown request": {forward: (*coordinated).Late, Needs: needs, authorize: allow, fail: groupfsm.ErrorResponse},
+		"timeout of an unknown request": {forward: (*coordinated).RespondTimeout, Needs: needs, authorize: allow, fail: groupfsm.ErrorResponse},
 	} {
 		n := newTestNode(t)
 		n.coordinator = listSecret

@@ -8,7 +8,7 @@ import (
 	"chronik/cluster/authz"
 )
 
-// describeACLs serves DescribeAcls 1-3. ACLs of one resource are answered together.
+// describeACLs serves DescribeAcls. The response groups ACLs by resource.
 func (h *Handler) describeACLs(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DescribeACLsRequest)
 	resp := q.ResponseKind().(*kmsg.DescribeACLsResponse)
@@ -26,7 +26,7 @@ func (h *Handler) describeACLs(r *conn.Request, req kmsg.Request) kmsg.Response 
 		resp.ErrorCode, resp.ErrorMessage = h.count(kerr.InvalidRequest), new(problem)
 		return resp
 	}
-	if err := h.opts.Metadata.Confirm(ctx); err != nil { // this node may be behind
+	if err := h.opts.Metadata.Confirm(ctx); err != nil { // this node's metadata may be stale
 		resp.ErrorCode, resp.ErrorMessage = h.count(codeOf(err)), new(err.Error())
 		return resp
 	}

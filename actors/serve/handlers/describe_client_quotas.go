@@ -9,11 +9,11 @@ import (
 	"chronik/actors/serve/conn"
 )
 
-// quotaEntities are what quotas can be for.
+// quotaEntities are the valid entity types.
 var quotaEntities = []string{"user", "client-id", "ip"}
 
-// describeClientQuotas serves DescribeClientQuotas 0-1 (KIP-546). There are no quotas, which is
-// what kafka-configs wants to hear before it shows users.
+// describeClientQuotas serves DescribeClientQuotas (KIP-546). The result is always empty.
+// kafka-configs needs this response before it lists users.
 func (h *Handler) describeClientQuotas(_ *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DescribeClientQuotasRequest)
 	resp := q.ResponseKind().(*kmsg.DescribeClientQuotasResponse)
@@ -23,10 +23,10 @@ func (h *Handler) describeClientQuotas(_ *conn.Request, req kmsg.Request) kmsg.R
 		exact := c.MatchType == kmsg.QuotasMatchTypeExact
 		switch {
 		case c.EntityType == "" || twice || exact != (c.Match != nil) || c.MatchType < kmsg.QuotasMatchTypeExact || c.MatchType > kmsg.QuotasMatchTypeAny:
-			resp.ErrorCode, resp.ErrorMessage = h.count(kerr.InvalidRequest), new("Each entity type is asked for once, by a name with match type 0, or with 1 or 2 and no name.")
+			resp.ErrorCode, resp.ErrorMessage = h.count(kerr.InvalidRequest), new("Invalid quota filter. Name each entity type once, with match type 0 and a name, or with match type 1 or 2 and no name.")
 			return resp
 		case !slices.Contains(quotaEntities, c.EntityType):
-			resp.ErrorCode, resp.ErrorMessage = h.count(kerr.UnsupportedVersion), new("Entity types are user, client-id and ip.")
+			resp.ErrorCode, resp.ErrorMessage = h.count(kerr.UnsupportedVersion), new("Unsupported entity type. Use user, client-id or ip.")
 			return resp
 		}
 	}

@@ -15,20 +15,20 @@ const (
 	endpointController = 2
 )
 
-// describeCluster serves DescribeCluster 0-2.
+// describeCluster serves DescribeCluster.
 func (h *Handler) describeCluster(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DescribeClusterRequest)
 	resp := q.ResponseKind().(*kmsg.DescribeClusterResponse)
 	image := h.opts.Metadata.Image()
 	resp.EndpointType = endpointBroker
 	if q.Version >= 1 && q.EndpointType != endpointBroker {
-		// Controllers have no listener of their own: they are the brokers.
+		// Controllers have no listener of their own: every broker can be the controller.
 		e := kerr.UnsupportedEndpointType
 		if q.EndpointType == endpointController {
 			e = kerr.MismatchedEndpointType
 		}
 		resp.ErrorCode = h.count(e)
-		resp.ErrorMessage = new("controllers have no endpoints of their own, ask for brokers")
+		resp.ErrorMessage = new("Controllers have no separate endpoints. Request the broker endpoints.")
 		return resp
 	}
 	resp.ClusterID, resp.ControllerID = image.ClusterID(), h.controller()
@@ -50,8 +50,8 @@ func (h *Handler) describeCluster(r *conn.Request, req kmsg.Request) kmsg.Respon
 	return resp
 }
 
-// isUnavailable tells if a broker is fenced or, while nobody leads the metadata who would do it, out
-// of reach of this one.
+// isUnavailable reports whether a broker is fenced, or is unreachable from this node while there is
+// no controller to fence it.
 func (h *Handler) isUnavailable(b *metafsm.Broker) bool {
 	self := h.opts.Config.BrokerID
 	return b.Fenced || b.ID != self && h.opts.Controller() < 0 && !h.opts.Leaders.Reaches(self, b.ID)

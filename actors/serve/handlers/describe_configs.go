@@ -13,7 +13,7 @@ import (
 	"chronik/cluster/topicconfig"
 )
 
-// describeConfigs serves DescribeConfigs 1-4 for topics and brokers.
+// describeConfigs serves DescribeConfigs for topics and brokers.
 //
 // Version notes: v1 adds synonyms, v3 types and documentation.
 func (h *Handler) describeConfigs(r *conn.Request, req kmsg.Request) kmsg.Response {
@@ -53,7 +53,7 @@ func (h *Handler) describeConfigs(r *conn.Request, req kmsg.Request) kmsg.Respon
 				out.Configs = h.describeBrokerConfig(image.Broker(h.opts.Config.BrokerID), rq.ConfigNames)
 			}
 		default:
-			refuse(kerr.InvalidRequest, "Only configurations of topics and brokers are served.")
+			refuse(kerr.InvalidRequest, "Only topic and broker configurations are supported.")
 		}
 		if !q.IncludeSynonyms {
 			for j := range out.Configs {
@@ -70,7 +70,7 @@ func (h *Handler) describeConfigs(r *conn.Request, req kmsg.Request) kmsg.Respon
 	return resp
 }
 
-// describedResources returns each resource once, with all keys that are asked for.
+// describedResources returns each resource once, with all keys requested for it.
 func describedResources(named []kmsg.DescribeConfigsRequestResource) []*kmsg.DescribeConfigsRequestResource {
 	at := make(map[configResource]*kmsg.DescribeConfigsRequestResource, len(named))
 	out := make([]*kmsg.DescribeConfigsRequestResource, 0, len(named))

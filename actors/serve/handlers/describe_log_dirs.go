@@ -10,16 +10,13 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// describeLogDirs serves DescribeLogDirs 1-5 for this node, which has one
-// directory.
+// describeLogDirs serves DescribeLogDirs for this node's only directory.
 //
-// Behavior: a partition's size is what its log takes here, or will take when it
-// is written from memory. Logs hold only what was committed, so no replica lags
-// behind its own high watermark. A partition whose files cannot be looked at is
-// left out.
+// A partition's size includes records that are still only in memory. Logs hold only committed
+// records, so the offset lag is always 0. A partition whose files cannot be read is omitted.
 //
-// Version notes: v3 adds a top-level error, v4 the disk's size and free space
-// (KIP-827), v5 if the directory is cordoned, which it never is.
+// Version notes: v3 adds a top-level error, v4 the disk's size and free space (KIP-827), v5 the
+// cordoned flag, which is always false.
 func (h *Handler) describeLogDirs(_ *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DescribeLogDirsRequest)
 	resp := q.ResponseKind().(*kmsg.DescribeLogDirsResponse)
@@ -45,8 +42,7 @@ func (h *Handler) describeLogDirs(_ *conn.Request, req kmsg.Request) kmsg.Respon
 	return resp
 }
 
-// appendLogDirTopic adds the partitions of a topic that are here; only, which is sorted,
-// says which, and nil all of them.
+// appendLogDirTopic adds the topic's local partitions. only is a sorted filter; nil selects all.
 func (h *Handler) appendLogDirTopic(dst []kmsg.DescribeLogDirsResponseDirTopic, t *metafsm.Topic, only []int32) []kmsg.DescribeLogDirsResponseDirTopic {
 	out := kmsg.NewDescribeLogDirsResponseDirTopic()
 	out.Topic = t.Name

@@ -9,7 +9,7 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// describeProducers serves DescribeProducers 0 for the partitions that this node leads.
+// describeProducers serves DescribeProducers for the partitions that this node leads.
 func (h *Handler) describeProducers(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DescribeProducersRequest)
 	resp := q.ResponseKind().(*kmsg.DescribeProducersResponse)

@@ -12,21 +12,21 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// quorumTopic is the name under which Kafka's tools ask for the metadata's
-// replicas. There is no such topic to read.
+// quorumTopic is the name by which Kafka's tools request the metadata replicas. No such topic
+// exists.
 const quorumTopic = "__cluster_metadata"
 
-// askTimeout bounds what another node is asked for.
+// askTimeout bounds the request to the shard's leader.
 const askTimeout = time.Second
 
-// describeQuorum serves DescribeQuorum 0-2 for the metadata shard.
+// describeQuorum serves DescribeQuorum for the metadata shard.
 //
-// Behavior: voters are its voters, observers its other replicas, by broker id.
-// Offsets are Raft indexes and known to the leader, which is asked; what a
-// replica has not told is -1, and all of them are if the leader does not answer.
+// Replicas that are not voters are observers. Offsets are Raft indexes, which this node requests
+// from the leader. Values that a replica has not reported are -1, and all are -1 if the leader does
+// not respond.
 //
-// Version notes: v1 adds when a replica was heard of, v2 error messages,
-// directories (none here: the zero id) and the nodes' addresses.
+// Version notes: v1 adds the time of last contact; v2 adds error messages, directory ids (always
+// zero) and the nodes' addresses.
 func (h *Handler) describeQuorum(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DescribeQuorumRequest)
 	resp := q.ResponseKind().(*kmsg.DescribeQuorumResponse)
@@ -43,7 +43,7 @@ func (h *Handler) describeQuorum(r *conn.Request, req kmsg.Request) kmsg.Respons
 				h.describeMetadata(r.Conn.Context(), image, &p)
 			} else {
 				p.ErrorCode = h.count(kerr.UnknownTopicOrPartition)
-				p.ErrorMessage = new("only " + quorumTopic + "-0 has a quorum to describe")
+				p.ErrorMessage = new("Only the quorum of " + quorumTopic + "-0 can be described.")
 			}
 			out.Partitions = append(out.Partitions, p)
 		}
@@ -65,7 +65,7 @@ func (h *Handler) describeQuorum(r *conn.Request, req kmsg.Request) kmsg.Respons
 	return resp
 }
 
-// asksForMetadata tells if a request names the one partition that there is, once.
+// asksForMetadata reports whether a request names exactly the metadata partition.
 func asksForMetadata(q *kmsg.DescribeQuorumRequest) bool {
 	return len(q.Topics) == 1 && q.Topics[0].Topic == quorumTopic && len(q.Topics[0].Partitions) == 1 && q.Topics[0].Partitions[0].Partition == 0
 }

@@ -14,13 +14,12 @@ import (
 // Kafka's max.request.partition.size.limit does.
 const partitionsPerResponse = 2000
 
-// describeTopicPartitions serves DescribeTopicPartitions 0 (KIP-966).
+// describeTopicPartitions serves DescribeTopicPartitions (KIP-966).
 //
-// Behavior: topics are answered in the order of their names, all of them if none
-// is named. A response that is full ends with a cursor: the partition to begin
-// the next request with. A cursor that is none of the topics asked for, or of a partition
-// below 0, is refused, and a limit below 1 is 1, as in Kafka. Eligible leader replicas are empty: a majority decides
-// who can lead.
+// Topics are returned in name order; an empty list means all. A full response ends with a cursor
+// for the next request. As in Kafka, a cursor is rejected if its topic was not requested or its
+// partition is negative, and a limit below 1 means 1. Eligible leader replicas are empty, because a
+// quorum elects the leader.
 func (h *Handler) describeTopicPartitions(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DescribeTopicPartitionsRequest)
 	resp := q.ResponseKind().(*kmsg.DescribeTopicPartitionsResponse)
@@ -55,7 +54,7 @@ func (h *Handler) describeTopicPartitions(r *conn.Request, req kmsg.Request) kms
 		names, hidden = split(&a, toDescribe, aTopic, names, itself)
 	}
 	if len(names) > 0 && q.Cursor != nil && names[0] != q.Cursor.Topic {
-		first = 0 // the one that it was for is hidden
+		first = 0 // the cursor's topic is hidden
 	}
 	d := h.newDescriber(image)
 	room := max(min(int(q.ResponsePartitionLimit), partitionsPerResponse), 1)
@@ -90,8 +89,7 @@ func (h *Handler) describeTopicPartitions(r *conn.Request, req kmsg.Request) kms
 	return resp
 }
 
-// refuseCursor answers each topic that was asked for with an error: the response has no
-// place for one of its own.
+// refuseCursor fails each requested topic, because the response has no top-level error.
 func (h *Handler) refuseCursor(q *kmsg.DescribeTopicPartitionsRequest, resp *kmsg.DescribeTopicPartitionsResponse) kmsg.Response {
 	for i := range q.Topics {
 		out := kmsg.NewDescribeTopicPartitionsResponseTopic()
@@ -118,8 +116,8 @@ func (h *Handler) noTopicPartitions(name string) kmsg.DescribeTopicPartitionsRes
 	return out
 }
 
-// topicPartitions describes partitions of a topic from the given one on, as far
-// as there is room. next is the first that is missing.
+// topicPartitions describes up to room partitions, starting at first. next is the first one that it
+// omitted.
 func (d *describer) topicPartitions(t *metafsm.Topic, first int32, room int) (out kmsg.DescribeTopicPartitionsResponseTopic, next int32) {
 	out = kmsg.NewDescribeTopicPartitionsResponseTopic()
 	out.Topic, out.TopicID, out.IsInternal = new(t.Name), t.ID, t.Internal

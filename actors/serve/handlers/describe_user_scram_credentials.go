@@ -12,7 +12,7 @@ import (
 	"chronik/protocol/scram"
 )
 
-// describeUserScramCredentials serves DescribeUserScramCredentials 0 (KIP-554). It returns only
+// describeUserScramCredentials serves DescribeUserScramCredentials (KIP-554). It returns only
 // mechanisms and iteration counts, unless a backup requests the sealed keys with [scram.KeysTag].
 func (h *Handler) describeUserScramCredentials(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.DescribeUserSCRAMCredentialsRequest)
@@ -65,7 +65,7 @@ func (h *Handler) describeUserScramCredentials(r *conn.Request, req kmsg.Request
 	for _, u := range q.Users {
 		times := asked[u.Name]
 		if delete(asked, u.Name); times == 0 {
-			continue // answered already
+			continue // already in the response
 		}
 		out := result(u.Name)
 		if times > 1 {

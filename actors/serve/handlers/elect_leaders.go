@@ -14,22 +14,21 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// Types of elections: one gives leadership to the first replica, the other one to any
-// replica if there is no leader.
+// Election types. A preferred election moves leadership to the first replica; an unclean one elects
+// any replica of a leaderless partition.
 const (
 	electPreferred = 0
 	electUnclean   = 1
 )
 
-// electLeaders serves ElectLeaders 0-2 (KIP-183, KIP-460).
+// electLeaders serves ElectLeaders (KIP-183, KIP-460).
 //
-// Behavior: a partition's leader is its shard's, so an election hands the whole
-// shard to its preferred replica, which must be alive and level; its other
-// partitions come along. All shards are asked at the same time. An unclean election
-// changes nothing: a partition without a leader has lost its majority.
+// An election transfers the partition's whole shard to its preferred replica, which must be alive
+// and caught up. All shards are elected concurrently. An unclean election changes nothing: a
+// partition without a leader has lost its quorum.
 //
-// Version notes: v1 adds the type, v2 is flexible. Asked for all partitions, the
-// answer lists all topics, with the partitions that needed an election.
+// Version notes: v1 adds the type, v2 is flexible. For a null topic list, the response has all
+// topics, each with the partitions that needed an election.
 func (h *Handler) electLeaders(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.ElectLeadersRequest)
 	resp := q.ResponseKind().(*kmsg.ElectLeadersResponse)
@@ -56,7 +55,7 @@ func (h *Handler) electLeaders(r *conn.Request, req kmsg.Request) kmsg.Response 
 		for _, index := range topics[i].Partitions {
 			p := kmsg.NewElectLeadersResponseTopicPartition()
 			p.Partition = index
-			e := election{kerr.UnknownTopicOrPartition, fmt.Sprintf("There is no partition %d of topic '%s'.", index, out.Topic)}
+			e := election{kerr.UnknownTopicOrPartition, fmt.Sprintf("Partition %d of topic '%s' does not exist.", index, out.Topic)}
 			if t != nil && index >= 0 && int(index) < len(t.Partitions) {
 				e = outcomes[t.Partitions[index].Shard]
 			}
@@ -86,8 +85,7 @@ func everyPartition(image *metafsm.Image) []kmsg.ElectLeadersRequestTopic {
 	return out
 }
 
-// election is what became of a shard's; no code means that the preferred
-// replica leads now.
+// election is the result for one shard. A nil code means that the preferred replica now leads.
 type election struct {
 	code    *kerr.Error
 	message string
@@ -126,29 +124,28 @@ func electShards(ctx context.Context, image *metafsm.Image, topics []kmsg.ElectL
 func (h *Handler) elect(ctx context.Context, image *metafsm.Image, s *metafsm.Shard) election {
 	first := s.Replicas[0]
 	if h.shardLeader(s) == first.NodeID {
-		return election{kerr.ElectionNotNeeded, fmt.Sprintf("Broker %d leads shard %d already.", first.NodeID, s.ID)}
+		return election{kerr.ElectionNotNeeded, fmt.Sprintf("Broker %d already leads shard %d.", first.NodeID, s.ID)}
 	}
 	b := image.Broker(first.NodeID)
 	if b == nil || b.Fenced || first.Role != metafsm.Voter {
 		return election{kerr.PreferredLeaderNotAvailable, fmt.Sprintf("The preferred leader of shard %d, broker %d, is not available.", s.ID, first.NodeID)}
 	}
 	if err := h.opts.Shards.Transfer(ctx, s.ID, first.ReplicaID); err != nil {
-		return election{kerr.PreferredLeaderNotAvailable, fmt.Sprintf("Broker %d did not take over shard %d: %v.", first.NodeID, s.ID, err)}
+		return election{kerr.PreferredLeaderNotAvailable, fmt.Sprintf("Broker %d did not become the leader of shard %d: %v.", first.NodeID, s.ID, err)}
 	}
 	return election{}
 }
 
-// electUncleanly says what an unclean election finds.
+// electUncleanly returns the error for an unclean election.
 func (h *Handler) electUncleanly(_ context.Context, _ *metafsm.Image, s *metafsm.Shard) election {
 	if node := h.shardLeader(s); node >= 0 {
 		return election{kerr.ElectionNotNeeded, fmt.Sprintf("Broker %d leads shard %d.", node, s.ID)}
 	}
 	return election{kerr.EligibleLeadersNotAvailable, fmt.Sprintf(
-		"Shard %d has no leader: a majority of its replicas must be running. If they are lost for good, see chronik doctor recover-shard --help.", s.ID)}
+		"Shard %d has no leader: a majority of its replicas must be running. If they are permanently lost, see 'chronik doctor recover-shard --help'.", s.ID)}
 }
 
-// shardLeader returns the node that leads a shard as this one knows it, -1 if
-// it does not.
+// shardLeader returns the node that leads a shard, or -1 if this node does not know it.
 func (h *Handler) shardLeader(s *metafsm.Shard) int32 {
 	for id := range s.Partitions() {
 		node, _ := h.leaderOf(h.opts.Metadata.Image(), &metafsm.Partition{ID: id, Shard: s.ID})

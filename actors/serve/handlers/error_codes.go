@@ -10,10 +10,9 @@ import (
 	"chronik/actors/serve/conn"
 )
 
-// clusterErrors are those that the cluster has to answer for: a client that does all
-// right meets them too. What is not among them is the client's own matter or part of
-// an ordinary day: a topic that is not there, a group that rebalances, an offset that
-// retention has overtaken.
+// clusterErrors are the errors that are the cluster's fault: a correct client sees them too. All
+// others are the client's fault or routine, such as a missing topic, a rebalancing group or an
+// offset that retention has deleted.
 var clusterErrors = []*kerr.Error{
 	kerr.UnknownServerError, kerr.LeaderNotAvailable, kerr.NotLeaderForPartition, kerr.RequestTimedOut, kerr.KafkaStorageError,
 	kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator, kerr.NotEnoughReplicas, kerr.OffsetNotAvailable,
@@ -30,15 +29,14 @@ var isClusterError = func() map[int16]bool {
 
 func isClusterFault(code int16) bool { return code != 0 && isClusterError[code] }
 
-// answered counts a request if the cluster failed it.
+// answered counts a request as failed if the cluster was at fault.
 func (h *Handler) answered(r *conn.Request, failed bool) {
 	if failed {
 		h.apis[r.Header.Key].failed.Inc()
 	}
 }
 
-// errorCodes tells where a type has its error codes: in fields of its own and in
-// the structures that it holds.
+// errorCodes locates the error codes of a type: in its own fields and in nested structures.
 type errorCodes struct {
 	own   []int
 	inner []innerCodes
@@ -49,10 +47,10 @@ type innerCodes struct {
 	codes *errorCodes
 }
 
-// codesByType keeps what was found out about the type of a response.
+// codesByType caches errorCodesOf by response type.
 var codesByType sync.Map
 
-// anyErrorCode tells if f is true for an error code of a response, successes included.
+// anyErrorCode reports whether f is true for any error code of a response, including zeros.
 func anyErrorCode(resp kmsg.Response, f func(int16) bool) bool {
 	v := reflect.ValueOf(resp).Elem()
 	known, ok := codesByType.Load(v.Type())

@@ -14,9 +14,8 @@ import (
 	"chronik/wal/partlog"
 )
 
-// codeOf maps an error to the Kafka code that a client is told. It is total:
-// what it does not know is UNKNOWN_SERVER_ERROR. It is the only place that
-// turns errors into codes; state machines' results are mapped by codeOfResult.
+// codeOf maps any error to a Kafka error; an unknown one becomes UNKNOWN_SERVER_ERROR. It is the
+// only such mapping, apart from codeOfResult for state machine results.
 func codeOf(err error) *kerr.Error {
 	var b *batch.Error
 	var k *kerr.Error
@@ -33,8 +32,8 @@ func codeOf(err error) *kerr.Error {
 		errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return kerr.RequestTimedOut
 	case errors.Is(err, commit.ErrClosing), errors.Is(err, metadata.ErrClosing):
-		// The node is stopping and this never happened: another node, or this
-		// one after its restart, will take it.
+		// The node is shutting down and did not apply the operation. The client can retry on
+		// another node, or on this one after its restart.
 		return kerr.NotLeaderForPartition
 	case errors.Is(err, commit.ErrStorageFull):
 		return kerr.KafkaStorageError
@@ -45,8 +44,7 @@ func codeOf(err error) *kerr.Error {
 	case errors.Is(err, partlog.ErrOffsetOutOfRange):
 		return kerr.OffsetOutOfRange
 	case errors.Is(err, partlog.ErrDropped), errors.Is(err, partlog.ErrClosed):
-		// Deleted, or moved while the request was under way: the client asks
-		// for the metadata, which tell.
+		// The partition was deleted or moved during the request. The client refreshes its metadata.
 		return kerr.NotLeaderForPartition
 	case errors.As(err, &k):
 		return k
@@ -54,16 +52,15 @@ func codeOf(err error) *kerr.Error {
 	return kerr.UnknownServerError
 }
 
-// codeOfResult maps the state machine's answer to an append.
+// codeOfResult maps the state machine's result of an append.
 func codeOfResult(c shardfsm.Code) *kerr.Error {
 	switch c {
 	case shardfsm.CodeOK, shardfsm.CodeDuplicate:
-		// A duplicate is a success: the records are in the log, at the offset
-		// that is answered (R4).
+		// A duplicate is a success: the records are in the log at the returned offset (R4).
 		return nil
 	case shardfsm.CodeUnknownPartition, shardfsm.CodeSealed, shardfsm.CodeImporting, shardfsm.CodeClosed:
-		// Not opened yet, or about to move: it is served soon, here or elsewhere.
-		// Closed, it has moved or is deleted: the metadata tell.
+		// The partition is not open yet, is about to move, has moved or is deleted. The client
+		// refreshes its metadata and retries.
 		return kerr.NotLeaderForPartition
 	case shardfsm.CodeOutOfOrderSequence:
 		return kerr.OutOfOrderSequenceNumber
@@ -82,8 +79,7 @@ func codeOfResult(c shardfsm.Code) *kerr.Error {
 	}
 }
 
-// ErrorOf joins both: the Kafka error of a finished operation, nil for success.
-// It is what a client is told.
+// ErrorOf returns the Kafka error of a finished operation, or nil for success.
 func ErrorOf(res *commit.Result) *kerr.Error {
 	if res.Err != nil {
 		return codeOf(res.Err)
@@ -91,7 +87,7 @@ func ErrorOf(res *commit.Result) *kerr.Error {
 	return codeOfResult(res.Code)
 }
 
-// count notes an error that is answered to a client, and returns its code.
+// count counts an error that is sent to a client, and returns its code.
 func (h *Handler) count(e *kerr.Error) int16 {
 	if e == nil {
 		return 0

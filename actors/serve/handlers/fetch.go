@@ -17,8 +17,8 @@ import (
 	"chronik/wal/partlog"
 )
 
-// fetchCall is a fetch request being answered on its connection's goroutine.
-// Its memory is reused by other requests: a connection without one holds none.
+// fetchCall is a Fetch request in progress on its connection's goroutine. Calls are pooled, so an
+// idle connection holds none.
 type fetchCall struct {
 	h    *Handler
 	r    *conn.Request
@@ -31,11 +31,11 @@ type fetchCall struct {
 	reads     []partlog.Read      // one per wanted
 	responses []protocol.FetchPartitionResponse
 	aborted   []batch.AbortedTxn
-	held      int64  // what they count for in Handler.unsent
+	held      int64  // this call's share of Handler.unsent
 	release   func() // c.done, made once
-	listener  string // that the request came through
+	listener  string // on which the request arrived
 	confirmed leadership
-	turn      turn // from wideFrom partitions on, but not while it waits
+	turn      turn // held for wideFrom partitions or more, except while waiting
 
 	watches []*watchGroup
 	wake    chan struct{}
@@ -44,7 +44,7 @@ type fetchCall struct {
 	timer   *time.Timer
 }
 
-// watchGroup is the interest in the partitions of one shard.
+// watchGroup watches the requested partitions of one shard.
 type watchGroup struct {
 	commit.Watch
 	handles []*partition.Handle
@@ -57,18 +57,16 @@ func newFetchCall() any {
 	return c
 }
 
-// fetch serves Fetch 4-18.
+// fetch serves Fetch.
 //
-// Behavior: data is read from the partitions' published views without a lock;
-// only waiting for data is a message, one per shard. A fetch is answered
-// immediately if there are min.bytes, an error, a partition with more records than
-// fit, or it may not wait; otherwise when a commit
-// brings enough, or when max.wait has passed. An empty answer means that there
-// was no data; whatever failed is an error of its partition. A consumer that names
-// its rack is sent to a follower there, which serves what it has applied.
+// It reads the partitions' published views without locks. Only waiting for data sends a message,
+// one per shard. It responds immediately if it has min.bytes, an error, or a partition with more
+// records than fit, or if it may not wait. Otherwise it responds when commits bring enough data or
+// max.wait passes. An empty response means no data: every failure is a partition error. A consumer
+// that names its rack is redirected to a follower there, which serves what it has applied.
 //
-// Version notes: v7 has incremental sessions (KIP-227), v9 leader epochs, v11 the
-// rack (KIP-392), v12 diverging epochs, v13 topic ids (KIP-516), v16 leaders' endpoints (KIP-951).
+// Version notes: v7 has incremental sessions (KIP-227), v9 leader epochs, v11 the rack (KIP-392),
+// v12 diverging epochs, v13 topic ids (KIP-516), v16 leaders' endpoints (KIP-951).
 func (h *Handler) fetch(r *conn.Request) error {
 	c := h.fetches.Get().(*fetchCall)
 	c.h, c.r, c.listener, c.confirmed = h, r, r.Conn.Listener(), leadership{}
@@ -93,7 +91,7 @@ func (h *Handler) fetch(r *conn.Request) error {
 	defer func() {
 		if !sending {
 			c.turn.end()
-			c.hold(0) // a panic is on its way to the connection
+			c.hold(0) // a panic is unwinding
 		}
 	}()
 	deadline := time.Now().Add(time.Duration(c.req.MaxWaitMs) * time.Millisecond)
@@ -127,22 +125,22 @@ func (h *Handler) fetch(r *conn.Request) error {
 }
 
 const (
-	// partitionBytes is the least that a partition has in a request.
+	// partitionBytes is the smallest encoding of a partition in a request.
 	partitionBytes = 16
 	// waitingBytes is what a fetch holds for each of its partitions while it waits.
 	waitingBytes = 192
-	// crowdedPause is how long the connection of a fetch rests that would wait and for
-	// which there is no memory. Its client gets an empty answer and asks again.
+	// crowdedPause is how long a connection is not read after a fetch had no memory to wait. The
+	// client receives an empty response and fetches again.
 	crowdedPause = 5 * time.Second
 )
 
-// fetchBuffers is what a fetch needs only while it reads and answers.
+// fetchBuffers is the memory that a fetch needs only while it reads and responds.
 type fetchBuffers struct {
 	reads     []partlog.Read
 	responses []protocol.FetchPartitionResponse
 }
 
-// shrink gives memory back before a fetch of many partitions waits. It tells if it did.
+// shrink releases the buffers of a wide fetch before it waits, and reports whether it did.
 func (c *fetchCall) shrink() bool {
 	if len(c.wanted) < wideFrom {
 		return false
@@ -154,7 +152,7 @@ func (c *fetchCall) shrink() bool {
 	return true
 }
 
-// growBuffers sees to it that n partitions can be read.
+// growBuffers sizes the buffers for n partitions.
 func (c *fetchCall) growBuffers(n int) {
 	if cap(c.reads) < n {
 		if room, ok := c.h.buffers.Get().(*fetchBuffers); ok {
@@ -183,8 +181,7 @@ func (c *fetchCall) send(r *conn.Request) error {
 	return nil
 }
 
-// done ends the call once the response is written. Nothing refers to the logs' memory any
-// more then.
+// done finishes the call once the response is written. The call then references no log memory.
 func (c *fetchCall) done() {
 	c.enc.Reset()
 	c.releaseReads()
@@ -204,16 +201,16 @@ func (c *fetchCall) releaseReads() {
 	c.hold(0)
 }
 
-// Responses stay in memory until their clients take them, which is when Kafka's consumer
-// has processed all that it got before. So none gets more than a part of the memory that
-// is left for them; a few batches it always gets.
+// A response stays in memory until the client reads it, and Kafka's consumer does so only after
+// processing earlier records. Each response therefore gets a share of the remaining memory, but
+// always enough for a few batches.
 const (
 	responseShare      = 4
 	responseBytesLeast = 64 << 10
 )
 
-// reserve returns how many bytes of records the response may have, apart from a single
-// larger batch, and holds them.
+// reserve reserves and returns the bytes of records that the response may have. Only a single
+// larger batch may exceed them.
 func (c *fetchCall) reserve() int {
 	cfg := &c.h.opts.Config
 	share := max((cfg.ResponseBytes-c.h.unsent.Load())/responseShare, responseBytesLeast)
@@ -222,7 +219,7 @@ func (c *fetchCall) reserve() int {
 	return room
 }
 
-// hold notes how many bytes of records the call keeps in memory from now on.
+// hold sets the bytes of records that the call keeps in memory.
 func (c *fetchCall) hold(bytes int64) {
 	c.h.unsent.Add(bytes - c.held)
 	c.held = bytes
@@ -253,8 +250,8 @@ func (c *fetchCall) readAll() (enough bool) {
 		enough = enough || c.backlogged(read, out)
 		bytes += read.Bytes
 		if read.Cut && room < int(p.maxBytes) {
-			// The next fetch begins here. To ask the others for something shorter would
-			// take a look into a file of each.
+			// The next fetch starts here. Searching the other partitions for a smaller batch would
+			// cost a file read each.
 			room = 0
 			continue
 		}
@@ -274,18 +271,18 @@ func (c *fetchCall) backlogged(read *partlog.Read, out *protocol.FetchPartitionR
 	return read.Cut || read.Bytes > 0 && read.Next < end
 }
 
-// Versions of Fetch whose clients know KAFKA_STORAGE_ERROR, and can read zstd (KIP-110).
+// The first versions of Fetch whose clients know KAFKA_STORAGE_ERROR and zstd (KIP-110).
 const (
 	storageErrorFrom = 6
 	fetchZstdFrom    = 10
 )
 
-// read answers for one partition. first allows a batch over the limits, so
-// that a large one cannot block a consumer for ever.
+// read fills in the response for one partition. first allows one batch above the limits, so that a
+// large batch cannot block a consumer indefinitely.
 func (c *fetchCall) read(image *metafsm.Image, p *sessionPartition, out *protocol.FetchPartitionResponse, dst *partlog.Read, room int, first bool) *kerr.Error {
 	p.handle, p.seen = nil, -1
 	t := topicOf(image, p.name, p.id)
-	asReplica := c.req.ReplicaID >= 0 // which needs another right, and no one on topics
+	asReplica := c.req.ReplicaID >= 0 // needs CLUSTER_ACTION instead of topic permissions
 	if asReplica && !c.mayFollow() {
 		return kerr.TopicAuthorizationFailed
 	}
@@ -317,7 +314,7 @@ func (c *fetchCall) read(image *metafsm.Image, p *sessionPartition, out *protoco
 	}
 	p.handle, p.seen = hd, v.HighWatermark()
 	if !role.Local && p.offset > v.HighWatermark() {
-		return kerr.OffsetNotAvailable // the leader has more, or never had it, which it will say
+		return kerr.OffsetNotAvailable // the follower is behind, or the leader will reject the offset
 	}
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = v.HighWatermark(), v.LastStable(), v.LogStart()
 	limit := v.HighWatermark()
@@ -329,7 +326,7 @@ func (c *fetchCall) read(image *metafsm.Image, p *sessionPartition, out *protoco
 	} else {
 		out.Aborted = nil
 	}
-	if p.lastEpoch >= 0 && p.offset >= v.LogStart() { // below it nothing is left to diverge from
+	if p.lastEpoch >= 0 && p.offset >= v.LogStart() { // nothing can diverge below the log start
 		if epoch, end := v.EndOffsetForEpoch(p.lastEpoch); epoch < p.lastEpoch || end < p.offset {
 			out.DivergingEpoch = &protocol.EpochEndOffset{Epoch: epoch, EndOffset: end}
 			return nil
@@ -354,14 +351,14 @@ func (c *fetchCall) read(image *metafsm.Image, p *sessionPartition, out *protoco
 	return nil
 }
 
-// mayFollow tells if the client may fetch as replicas of Kafka do.
+// mayFollow reports whether the client may fetch as a Kafka replica.
 func (c *fetchCall) mayFollow() bool {
 	a := c.h.permissionsOf(c.r)
 	return a.mayToCluster(toActForCluster)
 }
 
-// readRecords reads as far as the client's isolation level allows, and names the aborted
-// transactions of which the answer has records.
+// readRecords reads up to the limit of the isolation level, and lists the aborted transactions that
+// have records in the response.
 func (c *fetchCall) readRecords(v *partlog.View, from int64, maxBytes int, first bool, dst *partlog.Read, out *protocol.FetchPartitionResponse) (err error) {
 	if c.req.IsolationLevel != readCommitted {
 		return v.Read(dst, from, maxBytes, first, v.HighWatermark())
@@ -375,15 +372,15 @@ func (c *fetchCall) readRecords(v *partlog.View, from int64, maxBytes int, first
 	return err
 }
 
-// leadership is what majorities said during one fetch.
+// leadership caches the leadership confirmations of one fetch.
 type leadership struct {
 	of map[uint64]bool // by shard
-	by time.Time       // when they must have said so
+	by time.Time       // the deadline for all of them
 }
 
-// leads asks a majority if this node still leads a shard and has all of it (R7). One that
-// was replaced may not know it for as long as its disk hangs, and a consumer that is told
-// that an offset is out of range begins anew, or leaves records out.
+// leads confirms with a quorum that this node still leads a shard and has all its records (R7). A
+// deposed leader with a hung disk may not know that it was deposed. If it returned
+// OFFSET_OUT_OF_RANGE, the consumer would reset its offset and repeat or skip records.
 func (c *fetchCall) leads(shardID uint64) bool {
 	a := &c.confirmed
 	if a.of == nil {
@@ -393,15 +390,15 @@ func (c *fetchCall) leads(shardID uint64) bool {
 	if !asked {
 		ctx, cancel := context.WithDeadline(c.r.Conn.Context(), a.by)
 		defer cancel()
-		c.turn.end() // it is taken again with the next look
+		c.turn.end() // the next read takes it again
 		leads = c.h.opts.Shards.ReadIndex(ctx, shardID) == nil
 		a.of[shardID] = leads
 	}
 	return leads
 }
 
-// wait blocks the connection until one of the wanted partitions changes. It
-// returns false when the time is up or the connection ends.
+// wait blocks the connection until one of the wanted partitions changes. It returns false at the
+// deadline or when the connection closes.
 func (c *fetchCall) wait(ctx context.Context, deadline time.Time) bool {
 	left := time.Until(deadline)
 	if left <= 0 {
@@ -429,11 +426,11 @@ func (c *fetchCall) wait(ctx context.Context, deadline time.Time) bool {
 	return again
 }
 
-// withdrawLimit is how long commit queues may take to forget a reader.
+// withdrawLimit is how long commit queues may take to remove a watch.
 const withdrawLimit = time.Second
 
-// withdraw ends the interest in all shards. What a queue that hangs still refers to is left
-// to it, and this call is not used again.
+// withdraw removes all watches. If a queue hangs, it keeps the memory that it references and the
+// call is not reused.
 func (c *fetchCall) withdraw(groups []*watchGroup) {
 	if cap(c.gone) < len(groups) {
 		c.gone = make(chan struct{}, len(groups))
@@ -507,8 +504,8 @@ func (g *watchGroup) current(i int) int64 {
 	return -1
 }
 
-// respond lays out the response: every partition of a full fetch, those with
-// news of an incremental one.
+// respond builds the response: all partitions for a full fetch, the changed ones for an incremental
+// fetch.
 func (c *fetchCall) respond(s *session) {
 	c.resp = protocol.FetchResponse{SessionID: s.id, Topics: c.resp.Topics[:0]}
 	kept, failed := 0, false

@@ -28,15 +28,13 @@ func (c *fetchCall) findReplica(t *metafsm.Topic, index int32) (*partition.Handl
 	return hd, role, l, nil
 }
 
-// inOwnRack tells if the consumer is in this node's rack and may be served by
-// followers.
+// inOwnRack reports whether the consumer is in this node's rack and may read from followers.
 func (c *fetchCall) inOwnRack() bool {
 	return c.h.opts.Config.RackAware && len(c.req.RackID) > 0 && string(c.req.RackID) == c.h.opts.Config.Rack
 }
 
-// preferred returns the broker that a consumer should read a partition from
-// instead of this node, which leads it; -1 if there is none: an in-sync voter in
-// the consumer's rack, like Kafka's RackAwareReplicaSelector.
+// preferred returns the broker from which the consumer should read instead of this leader, or -1.
+// Like Kafka's RackAwareReplicaSelector, it picks an in-sync voter in the consumer's rack.
 func (c *fetchCall) preferred(image *metafsm.Image, hd *partition.Handle) int32 {
 	if !c.h.opts.Config.RackAware || len(c.req.RackID) == 0 || c.inOwnRack() {
 		return -1

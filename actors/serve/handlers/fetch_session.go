@@ -14,19 +14,16 @@ import (
 	"chronik/wal/partlog"
 )
 
-// Fetch sessions (KIP-227) let a consumer name its partitions once and then
-// send and receive only what changed.
+// Fetch sessions (KIP-227) let a consumer name its partitions once and then exchange only changes.
 //
-// A session belongs to the connection on which it was made: it needs no lock,
-// no cache and no eviction, and goes with the connection. A client that comes
-// back on another one is told FETCH_SESSION_ID_NOT_FOUND and starts a new
-// session, as it must be able to anyway.
+// A session belongs to its connection, so it needs no lock, cache or eviction. A client that
+// reconnects receives FETCH_SESSION_ID_NOT_FOUND and starts a new session, which the protocol
+// requires it to support.
 
-// sessionsPerConn is how many sessions a connection may hold; the oldest goes
-// when one more is made.
+// sessionsPerConn bounds the sessions of a connection. A further one replaces the oldest.
 const sessionsPerConn = 4
 
-// sessionIDs gives out session ids, unique on this node.
+// sessionIDs allocates session ids that are unique on this node.
 type sessionIDs struct{ last atomic.Int32 }
 
 func (s *sessionIDs) next() int32 {
@@ -42,13 +39,13 @@ type session struct {
 	id          int32 // 0: not kept, every fetch is full
 	epoch       int32 // of the next incremental fetch
 	byID        bool  // its topics are named by id
-	incremental bool  // the fetch in progress answers only news
+	incremental bool  // the current fetch returns only changes
 	parts       []*sessionPartition
 	free        []*sessionPartition
 	index       map[partitionKey]*sessionPartition // only for kept sessions
 	rotate      int                                // where the next fetch begins
-	lastRead    *sessionPartition                  // that had data in this one
-	passedOver  *sessionPartition                  // the first whose next batch was too long for this one
+	lastRead    *sessionPartition                  // the last partition with data in this fetch
+	passedOver  *sessionPartition                  // the first whose next batch did not fit this fetch
 }
 
 type partitionKey struct {
@@ -57,8 +54,7 @@ type partitionKey struct {
 	index int32
 }
 
-// sessionPartition is what a client wants of a partition, and what it has been
-// told about it.
+// sessionPartition is what a client requests of a partition, and what it was last sent.
 type sessionPartition struct {
 	name        []byte // aliases the request in a fetch without a session
 	id          metafsm.TopicID
@@ -86,7 +82,7 @@ func (p *sessionPartition) want(q *protocol.FetchPartition) {
 // connSessions are the sessions of one connection.
 type connSessions struct{ list []*session }
 
-// local is what handlers keep of a connection.
+// local is the handler's per-connection state.
 type local struct {
 	sessions connSessions
 	topics   topicPermissions
@@ -135,7 +131,7 @@ const (
 	epochNewSession = 0
 )
 
-// openSession returns the session of a request, changed as the request asks.
+// openSession returns the request's session, with the request's changes applied.
 func (h *Handler) openSession(r *conn.Request, c *fetchCall) (*session, *kerr.Error) {
 	q := &c.req
 	all := &localOf(r.Conn).sessions
@@ -225,8 +221,8 @@ func (s *session) update(q *protocol.FetchRequest) {
 	}
 }
 
-// forget takes partitions out. The next fetch still begins where it would have: clients
-// forget what they have just been sent, until it is consumed.
+// forget removes partitions without changing where the next fetch starts. Clients forget a
+// partition that they have just received until they have consumed its records.
 func (s *session) forget(topics []protocol.ForgottenTopic) {
 	for i := range topics {
 		f := &topics[i]
@@ -251,10 +247,9 @@ func (s *session) forget(topics []protocol.ForgottenTopic) {
 	s.parts, s.rotate = kept, next
 }
 
-// order appends the partitions in the order in which this fetch reads them. A
-// kept session begins behind the last partition that had data, so that the
-// byte limit does not starve the later ones, or with the first that was passed
-// over: only what comes first may be longer than the limits.
+// order appends the partitions in read order. A kept session starts after the last partition that
+// had data, so that the byte limit does not starve later ones. If a partition was skipped, it
+// starts there instead: only the first partition may exceed the limits.
 func (s *session) order(dst []*sessionPartition) []*sessionPartition {
 	if s.rotate >= len(s.parts) {
 		s.rotate = 0
@@ -264,8 +259,7 @@ func (s *session) order(dst []*sessionPartition) []*sessionPartition {
 	return append(dst, s.parts[:s.rotate]...)
 }
 
-// include tells if a partition belongs into the response, and notes what the
-// client is told.
+// include reports whether a partition belongs in the response, and records what is sent.
 func (s *session) include(p *sessionPartition, out *protocol.FetchPartitionResponse, read *partlog.Read) bool {
 	if s.id == 0 {
 		return true

@@ -18,17 +18,16 @@ const (
 	transactionCoordinator = 1
 )
 
-// coordinatorTopics hold the states that coordinators keep.
+// coordinatorTopics are the topics that store the coordinators' state.
 var coordinatorTopics = map[int8]string{groupCoordinator: OffsetsTopic, transactionCoordinator: TransactionsTopic}
 
 // TransactionsPartitions is the number of partitions of __transaction_state.
 const TransactionsPartitions = 50
 
-// findCoordinator serves FindCoordinator 0-6 for groups and transactions. Like Metadata it waits
-// for a shard that is between two leaders: clients give up quickly on a
-// coordinator that is dead.
+// findCoordinator serves FindCoordinator for groups and transactions. Like Metadata, it waits for a
+// leader election in progress, because clients quickly give up on a dead coordinator.
 //
-// Version notes: v4 asks for many keys at once (KIP-699).
+// Version notes: v4 batches keys (KIP-699).
 func (h *Handler) findCoordinator(r *conn.Request, req kmsg.Request) {
 	q := req.(*kmsg.FindCoordinatorRequest)
 	keys := dedupe(q.CoordinatorKeys, itself)
@@ -62,7 +61,7 @@ func (a *permissions) mayFind(kind int8, key string) bool {
 	return a.mayToCluster(toActForCluster)
 }
 
-// hiddenCoordinator refuses to name a coordinator.
+// hiddenCoordinator returns the authorization error for a key.
 func (h *Handler) hiddenCoordinator(kind int8, key string) kmsg.FindCoordinatorResponseCoordinator {
 	e := kerr.ClusterAuthorizationFailed
 	switch kind {
@@ -102,19 +101,19 @@ func (h *Handler) coordinators(r *conn.Request, q *kmsg.FindCoordinatorRequest, 
 	return resp
 }
 
-// coordinatorOf finds the node that coordinates a group or a transactional id, creating the
-// topic that holds their state if this is the first one.
+// coordinatorOf finds the node that coordinates a group or transactional id. It creates the
+// coordinators' topic on first use.
 func (h *Handler) coordinatorOf(ctx context.Context, r *conn.Request, key string, kind int8) kmsg.FindCoordinatorResponseCoordinator {
 	c := kmsg.NewFindCoordinatorResponseCoordinator()
 	c.Key = key
 	if kind == transactionCoordinator && !h.transactional() {
-		// At other codes some clients try again for ever, or do not tell the message.
+		// With other codes, some clients retry indefinitely or hide the message.
 		refuseCoordinator(&c, h.count(kerr.ClusterAuthorizationFailed), noTransactions)
 		return c
 	}
 	name, known := coordinatorTopics[kind]
 	if !known || key == "" && kind == transactionCoordinator {
-		refuseCoordinator(&c, h.count(kerr.InvalidRequest), "there is no coordinator of type %d for '%s'", kind, key)
+		refuseCoordinator(&c, h.count(kerr.InvalidRequest), "Coordinator type %d or key '%s' is not supported.", kind, key)
 		return c
 	}
 	image := h.opts.Metadata.Image()
@@ -137,19 +136,19 @@ func (h *Handler) coordinatorOf(ctx context.Context, r *conn.Request, key string
 		t = image.Topic(name)
 	}
 	if t == nil {
-		refuseCoordinator(&c, h.count(kerr.CoordinatorNotAvailable), "the topic %s is not there yet", name)
+		refuseCoordinator(&c, h.count(kerr.CoordinatorNotAvailable), "Topic %s is still being created.", name)
 		return c
 	}
 	p := coordinatorPartition(t, key)
 	node, _ := h.leaderOf(image, p)
 	if node < 0 {
-		refuseCoordinator(&c, h.count(kerr.CoordinatorNotAvailable), "partition %d of %s has no leader", p.Index, name)
+		refuseCoordinator(&c, h.count(kerr.CoordinatorNotAvailable), "Partition %d of %s has no leader.", p.Index, name)
 		return c
 	}
 	listener := r.Conn.Listener()
 	host, port, ok := listenerOf(image.Broker(node), listener)
 	if !ok {
-		refuseCoordinator(&c, h.count(kerr.CoordinatorNotAvailable), "broker %d has no listener %s", node, listener)
+		refuseCoordinator(&c, h.count(kerr.CoordinatorNotAvailable), "The coordinator, broker %d, has no listener %s.", node, listener)
 		return c
 	}
 	c.NodeID, c.Host, c.Port = node, host, port

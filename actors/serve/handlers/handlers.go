@@ -26,10 +26,9 @@ import (
 
 // Metadata is how handlers read and change the cluster's metadata.
 type Metadata interface {
-	// Image returns the image as this node has it, which may be old; never nil.
+	// Image returns this node's image, which may be stale. It is never nil.
 	Image() *metafsm.Image
-	// Confirm returns once Image has everything that was changed at any node before
-	// the call.
+	// Confirm returns once Image includes every change that completed on any node before the call.
 	Confirm(ctx context.Context) error
 	// Propose applies a command; see metadata.Client.
 	Propose(ctx context.Context, cmd metafsm.Command) (metafsm.Result, error)
@@ -37,12 +36,11 @@ type Metadata interface {
 
 // Coordinators routes group requests to the actor that owns the group.
 type Coordinators interface {
-	// Handle answers a group request through reply, exactly once, now or
-	// later, from any goroutine.
+	// Handle calls reply exactly once, now or later, from any goroutine.
 	Handle(req kmsg.Request, client Client, reply func(kmsg.Response))
 }
 
-// Client describes who sent a request.
+// Client describes the sender of a request.
 type Client struct {
 	ID   string
 	Host string
@@ -59,14 +57,13 @@ type Config struct {
 	OffsetsPartitions int32 // of __consumer_offsets
 	Placement         placement.Params
 	FetchBytesMax     int // hard cap of one fetch response
-	// ResponseBytes is the memory for the records of all fetch responses that clients
-	// have not taken yet. The less is left of it, the shorter are further ones.
+	// ResponseBytes is the memory for the records of all unsent fetch responses. Responses shrink
+	// as it fills up.
 	ResponseBytes int64
-	// Rack is the node's, empty for none. RackAware has consumers that name their
-	// rack read from followers there.
+	// Rack is the node's rack, if any. RackAware lets consumers read from followers in their rack.
 	Rack      string
 	RackAware bool
-	// DataDir is what DescribeLogDirs calls the node's directory.
+	// DataDir is the directory name that DescribeLogDirs returns.
 	DataDir string
 	// BrokerConfigs are the broker's settings for DescribeConfigs, by name.
 	BrokerConfigs map[string]string
@@ -82,12 +79,11 @@ type Options struct {
 	Config     Config
 	Metadata   Metadata
 	Partitions *partition.Table
-	// Leaders knows who leads the shards that are not hosted here.
+	// Leaders tracks the leaders of shards, including those not hosted here.
 	Leaders *leaders.Table
 	Shards  Shards
-	// Settling tells if a shard has lost its leader a moment ago, so that a new
-	// one is to be expected soon. The leader is the one that this node knows, -1
-	// if it knows none. nil means never.
+	// Settling reports whether a shard has just lost its leader, so that a new one is expected
+	// soon. leader is the one that this node knows, or -1. A nil function means never.
 	Settling func(shardID uint64, leader int32) bool
 	// Controller returns the broker id of the node that leads the metadata
 	// shard, -1 if it is not known.
@@ -99,19 +95,19 @@ type Options struct {
 	// Authorizer returns the authorizer of the current access policy. If it is nil or returns nil,
 	// ACLs are not enforced.
 	Authorizer func() *authz.Authorizer
-	// DiskUsage returns the size of the disk that holds the data directory and
-	// what can still be written, in bytes; false if that cannot be told.
+	// DiskUsage returns the total and usable bytes of the data directory's disk; ok is false if
+	// they are unknown.
 	DiskUsage func() (total, usable int64, ok bool)
 	// Now is the clock.
 	Now        func() time.Time
-	Audit      *audit.Log // nil: there is none
+	Audit      *audit.Log // may be nil
 	Logger     zerolog.Logger
 	Registerer prometheus.Registerer
 }
 
-// ProducerIDs gives out producer ids.
+// ProducerIDs allocates producer ids.
 type ProducerIDs interface {
-	// Next returns an id that was never given out in this cluster.
+	// Next returns an id that is unique in the cluster's lifetime.
 	Next(ctx context.Context) (int64, error)
 }
 
@@ -123,7 +119,7 @@ type Handler struct {
 	sessions sessionIDs
 	missed   *commit.Missed
 
-	// denials tells what clients may not do, a few times a minute: they try it again and again.
+	// denials logs only a few ACL denials per minute, because clients retry them.
 	denials zerolog.Logger
 
 	turns   *runtime.Credits // of requests for many partitions
@@ -134,7 +130,7 @@ type Handler struct {
 	unsent      atomic.Int64 // bytes of records in fetch responses, see fetchCall.hold
 }
 
-// served is an API with its own metrics, found before a request needs them.
+// served is a table row with its metrics resolved in advance.
 type served struct {
 	*API
 	invalid  error // see API.validate
@@ -156,7 +152,7 @@ func New(opts Options) *Handler {
 		h.register(&table[i])
 	}
 	for _, e := range clusterErrors {
-		h.metrics.errors.WithLabelValues(e.Message) // from 0, so that the first one is an increase
+		h.metrics.errors.WithLabelValues(e.Message) // start at 0, so that the first error is an increase
 	}
 	return h
 }
@@ -243,15 +239,13 @@ func hostOnly(addr string) string {
 }
 
 const (
-	// requestTimeout is how long a request that names no timeout may take. Clients give up
-	// after 30 s.
+	// requestTimeout applies to a request without its own timeout. Clients give up after 30 s.
 	requestTimeout = 20 * time.Second
-	// longestTimeout is how long one may take at most.
+	// longestTimeout caps the timeout that a request specifies.
 	longestTimeout = 30 * time.Second
 )
 
-// within returns a context for work that a request waits for on its
-// connection's goroutine.
+// within returns the context for a wait on the connection's goroutine.
 func within(r *conn.Request, timeoutMs int32) (context.Context, context.CancelFunc) {
 	d := time.Duration(timeoutMs) * time.Millisecond
 	if d <= 0 {

@@ -8,7 +8,7 @@ import (
 	"chronik/cluster/topicconfig"
 )
 
-// incrementalAlterConfigs serves IncrementalAlterConfigs 0-1 (KIP-339): set and delete
+// incrementalAlterConfigs serves IncrementalAlterConfigs (KIP-339): set and delete
 // keys, append to and subtract from lists.
 func (h *Handler) incrementalAlterConfigs(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.IncrementalAlterConfigsRequest)

@@ -9,8 +9,8 @@ import (
 	"chronik/cluster/txnfsm"
 )
 
-// noTransactions tells people what their program asked for.
-const noTransactions = "Transactions are not served yet: finish the upgrade of the cluster with 'chronik cluster features upgrade'."
+// noTransactions is the error message below the feature level of transactions.
+const noTransactions = "Transactions require feature level 2. Upgrade all nodes, then run 'chronik cluster features upgrade'."
 
 // prepareInitProducerID serves InitProducerId, except that it leaves a request with a transactional
 // id to the coordinator. Below the feature level of transactions, such a request gets an error that
@@ -50,7 +50,7 @@ func (h *Handler) newProducer(r *conn.Request, q *kmsg.InitProducerIDRequest) km
 	defer cancel()
 	id, err := h.opts.ProducerIDs.Next(ctx)
 	if err != nil {
-		r.Conn.Logger().Warn().Err(err).Msg("no producer id")
+		r.Conn.Logger().Warn().Err(err).Msg("failed to allocate a producer id")
 		resp.ErrorCode = h.count(kerr.CoordinatorLoadInProgress)
 		return resp
 	}

@@ -9,8 +9,8 @@ import (
 	"chronik/protocol"
 )
 
-// leaderHints tells clients that asked the wrong node whom to ask instead
-// (KIP-951), which saves them a Metadata request.
+// leaderHints names the current leaders to a client that contacted the wrong node (KIP-951). This
+// saves the client a Metadata request.
 type leaderHints struct {
 	h        *Handler
 	image    *metafsm.Image
@@ -18,23 +18,22 @@ type leaderHints struct {
 	nodes    []protocol.NodeEndpoint // of the leaders named so far
 }
 
-// wrongLeader tells if an error is one that names the present leader.
+// wrongLeader reports whether an error comes with a leader hint.
 func wrongLeader(code int16) bool {
 	return code == kerr.NotLeaderForPartition.Code || code == kerr.FencedLeaderEpoch.Code
 }
 
-// newLeaderHints begins an answer to a client that asked the wrong node.
+// newLeaderHints starts the hints of one response.
 func (h *Handler) newLeaderHints(listener string) *leaderHints {
 	h.misdirected.Add(1)
 	return &leaderHints{h: h, image: h.opts.Metadata.Image(), listener: listener}
 }
 
-// Misdirected returns how many requests were answered with the name of another
-// node that leads what they asked for. Goroutine-safe.
+// Misdirected returns how many requests reached a node that does not lead their partitions. It is
+// safe for concurrent use.
 func (h *Handler) Misdirected() int64 { return h.misdirected.Load() }
 
-// of returns the leader of a partition as this node knows it, nil if it does
-// not, and notes its address.
+// of returns the leader of a partition, or nil if it is unknown, and records the leader's address.
 func (x *leaderHints) of(t *metafsm.Topic, index int32) *protocol.LeaderIDAndEpoch {
 	if t == nil || index < 0 || int(index) >= len(t.Partitions) {
 		return nil
@@ -57,7 +56,7 @@ func (x *leaderHints) of(t *metafsm.Topic, index int32) *protocol.LeaderIDAndEpo
 	return &protocol.LeaderIDAndEpoch{LeaderID: node, LeaderEpoch: epoch}
 }
 
-// misdirected tells if a partition is led by another node.
+// misdirected reports whether another node leads one of the partitions.
 func (c *produceCall) misdirected() bool {
 	for i := range c.responses {
 		if wrongLeader(c.responses[i].ErrorCode) {

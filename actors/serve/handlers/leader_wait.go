@@ -10,16 +10,15 @@ import (
 	"chronik/protocol"
 )
 
-// While a shard is between two leaders, a client that is told so, or is told the
-// old leader, asks again. But clients ask for metadata rarely: franz-go waits 5 s
-// by default after an answer that did not help, and the partition is not written
-// to meanwhile. An election takes a fraction of that. So answers that would name
-// no leader, or one that is gone, wait for the next one.
+// During a leader election, a response would name no leader or the old one, and the client would
+// retry. But clients refresh metadata rarely: franz-go waits 5 s by default after an unhelpful
+// response, and does not write to the partition meanwhile. An election takes a fraction of that, so
+// such responses wait for the new leader.
 
-// settleLimit is how long such an answer waits at most.
+// settleLimit bounds the wait for a new leader.
 const settleLimit = time.Second
 
-// settling tells if a partition is between two leaders.
+// settling reports whether a partition is between two leaders.
 func (h *Handler) settling(image *metafsm.Image, p *metafsm.Partition) bool {
 	if h.opts.Settling == nil {
 		return false
@@ -28,8 +27,7 @@ func (h *Handler) settling(image *metafsm.Image, p *metafsm.Partition) bool {
 	return h.opts.Settling(p.Shard, node)
 }
 
-// awaitLeaders returns when unsettled is false, after settleLimit, or when ctx
-// ends.
+// awaitLeaders returns when unsettled is false, after settleLimit, or when ctx is done.
 func (h *Handler) awaitLeaders(ctx context.Context, unsettled func() bool) {
 	ctx, cancel := context.WithTimeout(ctx, settleLimit)
 	defer cancel()
@@ -46,8 +44,8 @@ func (h *Handler) awaitLeaders(ctx context.Context, unsettled func() bool) {
 	}
 }
 
-// unsettled tells if any of the topics that a Metadata request asks for is
-// between two leaders. A shard is looked at once: its partitions share a leader.
+// unsettled reports whether any of the topics has a partition between two leaders. It checks each
+// shard once, because a shard's partitions share a leader.
 func (h *Handler) unsettled(topics func(yield func(*metafsm.Topic) bool)) bool {
 	image := h.opts.Metadata.Image()
 	seen := make(map[uint64]struct{})
@@ -66,8 +64,8 @@ func (h *Handler) unsettled(topics func(yield func(*metafsm.Topic) bool)) bool {
 	return false
 }
 
-// settled answers a request once leaders are known, beside the connection's
-// reader if that takes time: requests behind it are not held up.
+// settled calls answer once the leaders are known. It waits on another goroutine, so that the
+// connection's later requests are still read.
 func (h *Handler) settled(r *conn.Request, unsettled func() bool, answer func()) {
 	if !unsettled() {
 		answer()
@@ -79,13 +77,13 @@ func (h *Handler) settled(r *conn.Request, unsettled func() bool, answer func())
 	}()
 }
 
-// awaitOpening waits for a partition that this node leads and has not opened yet, since it
-// is new here: other nodes name its leader before that. All waits of a request end within
-// settleLimit. It returns true if the partition is open now, perhaps only since it was refused.
+// awaitOpening waits for a new partition that this node leads but has not opened yet; other nodes
+// name its leader before that. All waits of a request share settleLimit. It reports whether the
+// partition is open now.
 //
-// What comes behind on the connection waits as well. If it did not, an idempotent producer's
-// first batch would be refused and its second one taken, because any sequence may come first
-// from an unknown producer (KIP-360). Then the first could never be written.
+// The connection's later requests wait too. Otherwise an idempotent producer's first batch could be
+// rejected and its second accepted, because an unknown producer may start at any sequence
+// (KIP-360). The first batch could then never be written.
 func (c *produceCall) awaitOpening(ctx context.Context, p *metafsm.Partition) bool {
 	if hd := c.h.opts.Partitions.Get(p.ID); hd != nil && hd.IsOpen() {
 		return true
@@ -101,7 +99,7 @@ func (c *produceCall) awaitOpening(ctx context.Context, p *metafsm.Partition) bo
 	return c.h.opts.Partitions.WaitOpen(ctx, p.ID)
 }
 
-// unsettled tells if a partition was refused because it is between two leaders.
+// unsettled reports whether a partition was rejected because it is between two leaders.
 func (c *produceCall) unsettled() bool {
 	image := c.h.opts.Metadata.Image()
 	for i := range c.resp.Topics {

@@ -12,7 +12,7 @@ import (
 	"chronik/wal/partlog"
 )
 
-// The timestamps of ListOffsets that are not times.
+// The special timestamps of ListOffsets.
 const (
 	timestampLatest                = -1
 	timestampEarliest              = -2
@@ -22,35 +22,34 @@ const (
 	timestampEarliestPendingUpload = -6
 )
 
-// timestampFrom are the versions that brought these timestamps, by -timestamp.
+// timestampFrom holds the first version of each special timestamp, indexed by -timestamp.
 var timestampFrom = [...]int16{
 	-timestampLatest: 1, -timestampEarliest: 1, -timestampMax: 7,
 	-timestampEarliestLocal: 8, -timestampLatestTiered: 9, -timestampEarliestPendingUpload: 11,
 }
 
-// dependsOnEnd tells if records that a leader lacks could change the answer for a timestamp.
+// dependsOnEnd reports whether records that a stale leader lacks could change the result for a
+// timestamp.
 func dependsOnEnd(timestamp int64) bool {
 	return timestamp >= 0 || timestamp == timestampLatest || timestamp == timestampMax
 }
 
-// knownTimestamp tells if a request of that version may ask for a timestamp.
+// knownTimestamp reports whether a timestamp is valid in a version.
 func knownTimestamp(timestamp int64, version int16) bool {
 	return timestamp >= 0 || timestamp >= timestampEarliestPendingUpload && version >= timestampFrom[-timestamp]
 }
 
-// listOffsets serves ListOffsets 1-11.
+// listOffsets serves ListOffsets.
 //
-// Version notes: v2 adds the isolation level, v4 leader epochs, v7 the offset
-// of the largest timestamp (KIP-734), v8, v9 and v11 offsets of tiered storage
-// (KIP-405, KIP-1005, KIP-1023), v10 a timeout. There is no tiered storage, so the
-// answers are Kafka's for a topic without: -4 is the log start, -5 and -6 have no
+// A deposed leader may not know it for a while, and would return an offset below what its successor
+// has acknowledged. So if a result depends on the log's end, leadership is confirmed once per shard
+// and request (R7). That costs a round of heartbeats, and nothing on a single node. A partition
+// that is named twice is rejected.
+//
+// Version notes: v2 adds the isolation level, v4 leader epochs, v7 the offset of the largest
+// timestamp (KIP-734), v10 a timeout. v8, v9 and v11 add offsets of tiered storage (KIP-405,
+// KIP-1005, KIP-1023). As for a Kafka topic without it, -4 is the log start, and -5 and -6 have no
 // offset.
-//
-// Behavior: what depends on the end of the log is confirmed. A leader that was deposed
-// believes in itself for a while and would answer an offset below what its successor has
-// acknowledged, or that there is no record of some time, so each shard is asked once per request if this node still leads
-// (R7). It costs a round of heartbeats to the followers and nothing on one node. A partition
-// that is named twice is refused.
 func (h *Handler) listOffsets(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.ListOffsetsRequest)
 	resp := q.ResponseKind().(*kmsg.ListOffsetsResponse)
@@ -95,7 +94,7 @@ func (h *Handler) listOffsets(r *conn.Request, req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-// namedPartition is a partition as a request names it.
+// namedPartition identifies a partition in a request.
 type namedPartition struct {
 	topic     string
 	partition int32
@@ -111,8 +110,8 @@ func noOffset(partition int32, code int16) kmsg.ListOffsetsResponseTopicPartitio
 // offsetNotAvailableFrom is the version whose clients know OFFSET_NOT_AVAILABLE.
 const offsetNotAvailableFrom = 5
 
-// confirm asks the shards of which the ends matter if this node still
-// leads them. It returns those that did not say so.
+// confirm confirms the leadership of the shards whose log ends matter, and returns those for which
+// that failed.
 func (h *Handler) confirm(r *conn.Request, q *kmsg.ListOffsetsRequest, image *metafsm.Image) (unconfirmed map[uint64]bool) {
 	var shards []uint64
 	for i := range q.Topics {
@@ -145,7 +144,7 @@ func (h *Handler) listOffset(t *metafsm.Topic, q *kmsg.ListOffsetsRequestTopicPa
 		return out
 	}
 	if dependsOnEnd(q.Timestamp) && unconfirmed[hd.Shard] {
-		// It leads as far as it knows, but no majority says so in time.
+		// This node considers itself the leader, but no quorum confirmed it in time.
 		if out.ErrorCode = h.count(kerr.OffsetNotAvailable); req.Version < offsetNotAvailableFrom {
 			out.ErrorCode = kerr.LeaderNotAvailable.Code
 		}

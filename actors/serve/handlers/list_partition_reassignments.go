@@ -10,11 +10,10 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// listPartitionReassignments serves ListPartitionReassignments 0 (KIP-455).
+// listPartitionReassignments serves ListPartitionReassignments (KIP-455).
 //
-// Behavior: a partition is reassigned while it moves to another shard, or while
-// its shard is given other replicas. Replicas are all that have some of it or
-// shall have; adding and removing are those that come and go.
+// A partition is being reassigned while it moves to another shard, or while its shard's replicas
+// change. Replicas lists both the current and the target replicas.
 func (h *Handler) listPartitionReassignments(_ *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.ListPartitionReassignmentsRequest)
 	resp := q.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
@@ -48,7 +47,7 @@ func (h *Handler) listPartitionReassignments(_ *conn.Request, req kmsg.Request) 
 	return resp
 }
 
-// reassignment returns what is changing about a partition's replicas.
+// reassignment returns the pending changes to a partition's replicas.
 func reassignment(image *metafsm.Image, p *metafsm.Partition) (out kmsg.ListPartitionReassignmentsResponseTopicPartition, moving bool) {
 	out = kmsg.NewListPartitionReassignmentsResponseTopicPartition()
 	out.Partition = p.Index

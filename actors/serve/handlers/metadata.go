@@ -11,12 +11,11 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// metadata serves Metadata 0-13.
+// metadata serves Metadata.
 //
-// Version notes: v0 has no null list, an empty one means all topics; from v1
-// an empty list means none. v4 can forbid auto-creation, v5 adds replicas that
-// are offline, v10 topic ids, v12 asks by topic id, v13 adds a top-level error
-// code.
+// Version notes: an empty topic list means all topics in v0 and none from v1. v4 can forbid
+// auto-creation, v5 adds offline replicas, v10 topic ids, v12 lookup by topic id, v13 a top-level
+// error code.
 func (h *Handler) metadata(r *conn.Request, req kmsg.Request) {
 	q := req.(*kmsg.MetadataRequest)
 	if q.Topics != nil {
@@ -35,7 +34,7 @@ func (h *Handler) metadata(r *conn.Request, req kmsg.Request) {
 		var t turn
 		defer t.end()
 		if h.isWide(&a, q) && t.take(r.Conn.Context(), h.turns) != nil {
-			r.RespondNothing() // nobody is there any more
+			r.RespondNothing() // the client has disconnected
 			return
 		}
 		h.respond(r, h.metadataResponse(r, &a, q, hidden))
@@ -74,7 +73,7 @@ func (h *Handler) authorizeMetadata(a *permissions, q *kmsg.MetadataRequest) (hi
 	return hidden, missing
 }
 
-// isWide tells if a request asks for many partitions.
+// isWide reports whether a request covers at least wideFrom partitions.
 func (h *Handler) isWide(a *permissions, q *kmsg.MetadataRequest) bool {
 	n := 0
 	for t := range h.topicsOf(a, q) {
@@ -85,7 +84,7 @@ func (h *Handler) isWide(a *permissions, q *kmsg.MetadataRequest) bool {
 	return false
 }
 
-// topicKey is what a request names a topic by.
+// topicKey identifies a topic in a request.
 type topicKey struct {
 	name string
 	id   metafsm.TopicID
@@ -98,8 +97,8 @@ func askedTopic(t *kmsg.MetadataRequestTopic) topicKey {
 	return topicKey{*t.Topic, t.TopicID}
 }
 
-// topicsOf returns the topics that a request asks for and that exist. No list stands for all
-// that the client may know.
+// topicsOf returns the requested topics that exist. A null list means all topics that the client
+// may describe.
 func (h *Handler) topicsOf(a *permissions, q *kmsg.MetadataRequest) func(yield func(*metafsm.Topic) bool) {
 	image := h.opts.Metadata.Image()
 	if q.Topics == nil {
@@ -148,8 +147,8 @@ func (h *Handler) metadataResponse(r *conn.Request, a *permissions, q *kmsg.Meta
 	return resp
 }
 
-// autoCreateTimeout bounds how long a metadata request waits for topics that it makes:
-// what comes behind it on the connection waits as well.
+// autoCreateTimeout bounds the wait for auto-created topics, which also delays the connection's
+// later requests.
 const autoCreateTimeout = 5 * time.Second
 
 // autoCreate creates topics that the client is authorized to create, and waits until they can be
@@ -222,9 +221,9 @@ func (d *describer) topic(t *metafsm.Topic) kmsg.MetadataResponseTopic {
 	return out
 }
 
-// describeBrokers lists the brokers that are not fenced as seen through a listener, and who
-// leads though the controller may not reach it and has fenced it. Who is merely out of this
-// node's reach stays: this one may be cut off, and clients ask only whom they were told of.
+// describeBrokers lists the brokers on a listener that are not fenced, plus fenced ones that lead a
+// partition in the response. A broker that only this node cannot reach stays listed: this node may
+// be the one that is cut off, and clients contact only listed brokers.
 func (h *Handler) describeBrokers(image *metafsm.Image, listener string, resp *kmsg.MetadataResponse) {
 	leads := make(map[int32]bool)
 	for i := range resp.Topics {
@@ -248,9 +247,9 @@ func (h *Handler) describeBrokers(image *metafsm.Image, listener string, resp *k
 	}
 }
 
-// controller returns the broker that clients shall ask as the controller. Every node passes
-// changes on and tells what it knows, so this one does if no other is known: clients wait
-// for a controller's name, also before they only read.
+// controller returns the broker id to report as the controller. Any node can forward changes, so
+// this node names itself if it knows no other. Clients wait for a controller even before they only
+// read.
 func (h *Handler) controller() int32 {
 	if id := h.opts.Controller(); id >= 0 {
 		return id

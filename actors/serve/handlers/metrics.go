@@ -19,15 +19,15 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}, []string{"api"}),
 		failed: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "chronik", Subsystem: "kafka", Name: "failed_requests_total",
-			Help: "Requests that met an error which is the cluster's and not the client's, by API.",
+			Help: "Requests that failed through a fault of the cluster, not the client, by API.",
 		}, []string{"api"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: "chronik", Subsystem: "kafka", Name: "request_seconds",
-			Help:    "Time from a request's last byte to its response's, by API. Fetch, JoinGroup and SyncGroup include what they wait for.",
+			Help:    "Time from the last byte of a request to the last byte of its response, by API. Includes the time that Fetch waits for data, and JoinGroup and SyncGroup for members.",
 			Buckets: []float64{0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10},
 		}, []string{"api"}),
 		errors: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: "chronik", Subsystem: "kafka", Name: "errors_total", Help: "Errors answered to clients, by Kafka error. One request may meet many.",
+			Namespace: "chronik", Subsystem: "kafka", Name: "errors_total", Help: "Errors returned to clients, by Kafka error. One response may contain several.",
 		}, []string{"error"}),
 		produced: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "chronik", Subsystem: "kafka", Name: "produced_records_total", Help: "Records acknowledged to producers.",

@@ -12,11 +12,10 @@ import (
 	"chronik/wal/partlog"
 )
 
-// offsetForLeaderEpoch serves OffsetForLeaderEpoch 2-4 (KIP-101, KIP-320).
+// offsetForLeaderEpoch serves OffsetForLeaderEpoch (KIP-101, KIP-320).
 //
-// Behavior: where the newest epoch ends is confirmed like the latest offset. A leader that
-// was replaced and does not know it would have consumers take for truncated what they have
-// read from its successor.
+// The end of the newest epoch is confirmed with a quorum, like the latest offset. Otherwise a
+// deposed leader would make consumers treat records from its successor as truncated.
 func (h *Handler) offsetForLeaderEpoch(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.OffsetForLeaderEpochRequest)
 	resp := q.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
@@ -65,7 +64,7 @@ func (h *Handler) offsetForLeaderEpoch(r *conn.Request, req kmsg.Request) kmsg.R
 	return resp
 }
 
-// shardsOfNewest returns the shards that are asked for the end of a newest epoch.
+// shardsOfNewest returns the shards for which the end of the newest epoch is requested.
 func (h *Handler) shardsOfNewest(q *kmsg.OffsetForLeaderEpochRequest, image *metafsm.Image) (shards []uint64) {
 	for i := range q.Topics {
 		t := image.Topic(q.Topics[i].Topic)
@@ -80,8 +79,8 @@ func (h *Handler) shardsOfNewest(q *kmsg.OffsetForLeaderEpochRequest, image *met
 	return shards
 }
 
-// isNewest tells if no record is known of an epoch behind the given one, so that
-// records that a leader lacks could change where that ends.
+// isNewest reports whether the log has no later epoch, so that records that a stale leader lacks
+// could change where this one ends.
 func isNewest(v *partlog.View, epoch int32) bool {
 	rows := v.Epochs()
 	return epoch >= 0 && (len(rows) == 0 || epoch >= rows[len(rows)-1].Epoch)

@@ -30,14 +30,13 @@ func (h *Handler) find(t *metafsm.Topic, index int32) (*partition.Handle, *commi
 		return hd, role, nil, kerr.KafkaStorageError
 	}
 	l := hd.Log()
-	if l == nil || l.Sealed() { // it is about to be served elsewhere, perhaps it is already (R17)
+	if l == nil || l.Sealed() { // it is moving to another shard, or has just moved (R17)
 		return hd, role, nil, kerr.NotLeaderForPartition
 	}
 	return hd, role, l, nil
 }
 
-// checkEpoch compares the leader epoch that a client believes in with the
-// partition's (KIP-320); -1 means that the client does not say.
+// checkEpoch compares the client's leader epoch with the partition's (KIP-320). -1 skips the check.
 func checkEpoch(hd *partition.Handle, role *commit.Role, epoch int32) *kerr.Error {
 	current := hd.LeaderEpoch(role)
 	switch {
@@ -58,12 +57,13 @@ func topicOf(image *metafsm.Image, name []byte, id metafsm.TopicID) *metafsm.Top
 	return image.TopicBytes(name)
 }
 
-// leaderOf returns the node that leads a partition and its leader epoch. The node is -1 if
-// no leader is ready; then the epoch is that of the last one, so that clients do not take
-// an older answer for a newer one, and -1 if none is known. A leader whose epoch has not
-// started yet is no leader to clients (R7). Of a shard that is not hosted here, or whose
-// replica here is cut off, the leader's announcement is told (R9). A new partition has a
-// leader before the nodes have opened it: who comes too early is told to try again there.
+// leaderOf returns the node that leads a partition, and the leader epoch.
+//
+// If no leader is ready, the node is -1 and the epoch is the last known one, or -1, so that clients
+// do not mistake an older response for a newer one. A leader is not reported before its epoch has
+// started (R7). If the shard is not hosted here, or the local replica is cut off, the leader's
+// announcement is used (R9). A new partition has a leader before it is open; a client that arrives
+// too early gets a retriable error there.
 func (h *Handler) leaderOf(image *metafsm.Image, p *metafsm.Partition) (node, epoch int32) {
 	shard := image.Shard(p.Shard)
 	if shard == nil {
@@ -100,12 +100,11 @@ func (h *Handler) leaderOf(image *metafsm.Image, p *metafsm.Partition) (node, ep
 // readCommitted is the isolation level that hides open transactions.
 const readCommitted = 1
 
-// confirmTimeoutMs bounds how long a majority may be waited for: a leader that
-// has lost it steps down long before.
+// confirmTimeoutMs bounds the wait for a quorum. A leader without one steps down much earlier.
 const confirmTimeoutMs = 5000
 
-// unconfirmed asks shards if this node still leads them, all at the same time, and
-// returns those that did not say so in time; 0 is the longest time.
+// unconfirmed confirms this node's leadership of the shards concurrently, and returns those for
+// which that failed or timed out. A timeout of 0 means confirmTimeoutMs.
 func (h *Handler) unconfirmed(r *conn.Request, shards []uint64, timeoutMs int32) (unconfirmed map[uint64]bool) {
 	if len(shards) == 0 {
 		return nil

@@ -31,20 +31,20 @@ func stateOf(r *conn.Request) *requestState {
 	return s
 }
 
-// produceCall is a produce request on its way. It answers when the last of its
-// partitions is done. Everything in it is reused by the request's successor.
+// produceCall is a Produce request in flight. It responds when its last partition is done. The next
+// request reuses all its memory.
 type produceCall struct {
 	h    *Handler
 	r    *conn.Request
 	req  protocol.ProduceRequest
 	resp protocol.ProduceResponse
-	// parts has one element per partition of the request, in order; nothing
-	// may move it while operations are under way.
+	// parts has one element per partition of the request, in order. It must not be reallocated
+	// while operations are in flight.
 	parts     []producePart
 	responses []protocol.ProducePartitionResponse
 	left      atomic.Int32
 	openBy    time.Time // see awaitOpening; zero until that waits
-	// transactional tells that some batch is part of a transaction.
+	// transactional is set if any batch is part of a transaction.
 	transactional bool
 }
 
@@ -55,20 +55,19 @@ type producePart struct {
 	call   *produceCall
 	handle *partition.Handle
 	resp   *protocol.ProducePartitionResponse
-	// stamped tells that the topic uses LogAppendTime.
+	// stamped is set if the topic uses LogAppendTime.
 	stamped bool
 	known   atomic.Bool // resp is complete
 }
 
-// produce serves Produce 3-13.
+// produce serves Produce.
 //
-// Behavior: each batch is validated on the connection's goroutine and sent to
-// its partition's actor. acks 1 and -1 are answered when the batch is
-// replicated, durable and applied; acks 0 is not answered, and an error then
-// ends the connection.
+// Each batch is validated on the connection's goroutine and sent to its partition's actor. With
+// acks 1 or -1, the response follows once the batch is replicated, durable and applied. With acks 0
+// there is no response, and an error closes the connection.
 //
-// Version notes: v5 answers the log start offset, v8 error messages, v10
-// leaders (KIP-951), v13 names topics by id (KIP-516).
+// Version notes: v5 adds the log start offset, v8 error messages, v10 leader hints (KIP-951), v13
+// topic ids (KIP-516).
 func (h *Handler) produce(r *conn.Request) error {
 	c := &stateOf(r).produce
 	c.h, c.r, c.openBy, c.transactional = h, r, time.Time{}, false
@@ -100,8 +99,8 @@ func (h *Handler) produce(r *conn.Request) error {
 	if c.transactional {
 		c.verify(image)
 	}
-	// The request itself counts as one part, so that it is answered once
-	// everything has been sent.
+	// The request itself counts as one part, so that it cannot complete before all batches are
+	// sent.
 	c.left.Store(1)
 	for i := range c.parts {
 		p := &c.parts[i]
@@ -110,12 +109,12 @@ func (h *Handler) produce(r *conn.Request) error {
 			p.handle.Ref.Send(&p.Op)
 		}
 	}
-	c.r.AnswerWithin(timeoutOf(c.req.TimeoutMs)+produceGrace, c)
+	c.r.RespondWithin(timeoutOf(c.req.TimeoutMs)+produceGrace, c)
 	c.partDone()
 	return nil
 }
 
-// mayTransact tells if the client may write what it writes as part of transactions.
+// mayTransact reports whether the client may write the request's transactional batches, if any.
 func (c *produceCall) mayTransact() bool {
 	for i := range c.req.Topics {
 		for j := range c.req.Topics[i].Partitions {
@@ -159,8 +158,7 @@ func (c *produceCall) prepare() {
 	}
 }
 
-// check validates one partition's batch. It leaves p.handle nil if the
-// partition is answered already.
+// check validates one partition's batch. It leaves p.handle nil if the partition is rejected.
 func (c *produceCall) check(p *producePart, t *metafsm.Topic, rp *protocol.ProducePartition, now time.Time) {
 	h := c.h
 	switch {
@@ -178,7 +176,7 @@ func (c *produceCall) check(p *producePart, t *metafsm.Topic, rp *protocol.Produ
 		return
 	}
 	if c.r.Cut {
-		p.refuse(h, kerr.MessageTooLarge, "the request is longer than this node takes: see its socket.request.max.bytes")
+		p.refuse(h, kerr.MessageTooLarge, "the request exceeds the broker's socket.request.max.bytes; send smaller requests")
 		return
 	}
 	hd, _, _, kerror := h.find(t, rp.Index)
@@ -222,11 +220,11 @@ func timeoutOf(timeoutMs int32) time.Duration {
 	return min(max(time.Duration(timeoutMs)*time.Millisecond, shortest), longest)
 }
 
-// Versions of Produce that change what a batch may be.
+// zstdFrom is the first version of Produce that allows zstd.
 const zstdFrom = 7
 
-// admit validates a batch against the topic's configuration and changes what
-// the configuration demands: the timestamp or the codec.
+// admit validates a batch against the topic's configuration, and changes its timestamp or codec if
+// the configuration requires it.
 func (h *Handler) admit(records []byte, cfg *topicconfig.Config, version int16, now time.Time) (batch.Batch, error) {
 	b, err := batch.Validate(records, batch.Limits{
 		MaxBatchBytes:        max(int(cfg.MaxMessageBytes), 1), // 0 would be no limit
@@ -356,15 +354,15 @@ func (c *produceCall) answer() {
 	c.r.Respond(dst)
 }
 
-// forget drops what refers to the request's frame: a recycled request may wait long
-// for its successor, and a frame may be large.
+// forget drops the references to the request's frame, which may be large: a recycled request may
+// stay idle for a long time.
 func (c *produceCall) forget() {
 	c.req.Forget()
 	clear(c.resp.Topics)
 }
 
-// endSilently ends an acks=0 request. The only way to tell the client of an
-// error is to close its connection, as Kafka does.
+// endSilently finishes an acks=0 request. As in Kafka, the only way to report an error is to close
+// the connection.
 func (c *produceCall) endSilently() {
 	c.forget()
 	for i := range c.responses {

@@ -14,7 +14,7 @@ import (
 // checks its deadlines four times a second, so it should respond first.
 const produceGrace = 500 * time.Millisecond
 
-// Hold implements conn.Holder. Nothing of the call moves until Late lets go of it.
+// Hold implements conn.TimeoutHandler. It keeps the call from completing until RespondTimeout returns.
 func (c *produceCall) Hold() bool {
 	for {
 		n := c.left.Load()
@@ -27,8 +27,8 @@ func (c *produceCall) Hold() bool {
 	}
 }
 
-// Late implements conn.Holder: partitions without an outcome have timed out.
-func (c *produceCall) Late(r *conn.Request) {
+// RespondTimeout implements conn.TimeoutHandler. Partitions without a result get REQUEST_TIMED_OUT.
+func (c *produceCall) RespondTimeout(r *conn.Request) {
 	defer c.partDone()
 	resp, at := protocol.ProduceResponse{}, 0
 	for _, t := range c.resp.Topics {

@@ -9,10 +9,10 @@ import (
 	"chronik/protocol/batch"
 )
 
-// verify asks the coordinator about batches that begin a transaction in their partitions:
-// all of the request with one question. It waits on the connection's goroutine, so that what
-// comes behind keeps its order. A marker that passes meanwhile makes apply refuse the batch
-// (rule R23). image is the one on which the topics were resolved and authorized.
+// verify checks the batches that start a transaction in their partitions with the coordinator, in
+// one request. It waits on the connection's goroutine to preserve the order of later requests. If a
+// marker is written meanwhile, apply rejects the batch (R23). image is the one on which the topics
+// were resolved and authorized.
 func (c *produceCall) verify(image *metafsm.Image) {
 	h, add := c.h, c.req.Version >= produceAddsFrom
 	var first batch.Batch
@@ -41,7 +41,7 @@ func (c *produceCall) verify(image *metafsm.Image) {
 				p.Flags |= entry.FlagStrictSequence
 			}
 			if b.ProducerEpoch() < known.Epoch || b.ProducerEpoch() == known.Epoch && known.TxnFirstOffset >= 0 {
-				continue // apply refuses it, or it goes on
+				continue // apply rejects it, or it continues an open transaction
 			}
 			ask = append(ask, p)
 			topics = addPartition(topics, topicOf(image, c.req.Topics[i].Name, c.req.Topics[i].ID), p.resp.Index)
@@ -65,7 +65,7 @@ func (c *produceCall) verify(image *metafsm.Image) {
 	}
 }
 
-// drop refuses a batch that was ready to be sent on.
+// drop rejects a batch that had passed validation.
 func (p *producePart) drop(e *kerr.Error) {
 	if e.Retriable {
 		p.Missed.Note(p.Origin, p.Batch)
@@ -74,7 +74,7 @@ func (p *producePart) drop(e *kerr.Error) {
 	p.handle, p.Batch = nil, nil
 }
 
-// produceError is what a producer is told for what the coordinator said, as in Kafka.
+// produceError maps a coordinator's error to a Produce error, as Kafka does.
 func produceError(code, version int16) *kerr.Error {
 	switch e := kerr.TypedErrorForCode(code); e {
 	case kerr.ProducerFenced:

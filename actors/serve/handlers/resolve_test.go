@@ -190,7 +190,7 @@ func TestDeniedTopicsAreInErrorResponses(t *testing.T) {
 		req, err := protocol.DecodeRequest(r.Header.Key, r.Header.Version, r.Body)
 		if err == nil {
 			api := rows[r.Header.Key]
-			(&coordinated{n.h, api, req, n.h.authorize(r, api, req)}).Late(r)
+			(&coordinated{n.h, api, req, n.h.authorize(r, api, req)}).RespondTimeout(r)
 		}
 		return err
 	}

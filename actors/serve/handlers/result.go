@@ -13,7 +13,7 @@ import (
 	"chronik/cluster/placement"
 )
 
-// itemResult is what became of a topicSpec.
+// itemResult is the result of one item of a request.
 type itemResult struct {
 	err     *kerr.Error // nil for success
 	message string
@@ -24,7 +24,7 @@ func rejection(e *kerr.Error, format string, args ...any) itemResult {
 	return itemResult{err: e, message: fmt.Sprintf(format, args...)}
 }
 
-// fromResult translates the metadata machine's answer.
+// fromResult converts a result of the metadata state machine.
 func fromResult(res *metafsm.Result) itemResult {
 	out := itemResult{message: res.Message, topic: res.Topic}
 	if res.Code != 0 {

@@ -7,8 +7,9 @@ import (
 	"chronik/actors/serve/conn"
 )
 
-// Logins are served before requests come here (package login). What does come is out of order:
-// the listener asks for none, or the client is in already.
+// saslHandshake rejects a request that is out of order. Package sasl handles authentication, so a
+// SASL request arrives here only if the listener has no SASL or the client is already
+// authenticated.
 
 func (h *Handler) saslAuthenticate(_ *conn.Request, req kmsg.Request) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.SASLAuthenticateResponse)

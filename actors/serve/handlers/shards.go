@@ -8,32 +8,29 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// Shards is what handlers need of the Raft groups that carry the partitions.
+// Shards gives handlers access to the Raft groups that hold the partitions.
 type Shards interface {
-	// Progress returns how far a shard's replicas follow; false if this node
-	// does not lead the shard.
+	// Progress returns the replication progress of a shard, or false if this node does not lead it.
 	Progress(shardID uint64) (progress.Shard, bool)
-	// Ask is Progress from the node that leads the shard, wherever that is. It
-	// blocks until ctx ends.
+	// Ask requests Progress from the shard's leader. It blocks at most until ctx is done.
 	Ask(ctx context.Context, shardID uint64) (progress.Shard, error)
-	// ReadIndex returns once this node has applied everything that was
-	// committed in the shard when it was called. It blocks until ctx ends.
+	// ReadIndex returns once this node has applied everything that was committed in the shard
+	// before the call. It blocks at most until ctx is done.
 	ReadIndex(ctx context.Context, shardID uint64) error
-	// Transfer hands the leadership of a shard to one of its voters and waits
-	// until that leads, or ctx ends.
+	// Transfer transfers a shard's leadership to one of its voters, and waits until that voter
+	// leads or ctx is done.
 	Transfer(ctx context.Context, shardID, replicaID uint64) error
 }
 
-// describer tells about partitions for the time of one request. It looks at
-// each shard once.
+// describer describes the partitions of one request. It examines each shard once.
 type describer struct {
 	h      *Handler
 	image  *metafsm.Image
 	shards map[uint64]*shardNodes
 }
 
-// shardNodes are the brokers that have a shard, preferred leader first. They
-// are shared by all partitions of the shard and never changed.
+// shardNodes are the brokers that host a shard, preferred leader first. All partitions of the shard
+// share the slices, which must not be modified.
 type shardNodes struct {
 	replicas, inSync, offline []int32
 }
@@ -42,8 +39,8 @@ func (h *Handler) newDescriber(image *metafsm.Image) *describer {
 	return &describer{h: h, image: image, shards: make(map[uint64]*shardNodes)}
 }
 
-// shard returns the nodes of a shard. In sync is what the leader knows to be, if
-// that is this node; elsewhere the voters that are not known to be away.
+// shard returns the nodes of a shard. The leader reports the real in-sync set; any other node
+// reports the voters that are not fenced.
 func (d *describer) shard(id uint64) *shardNodes {
 	if n := d.shards[id]; n != nil {
 		return n
@@ -57,7 +54,7 @@ func (d *describer) shard(id uint64) *shardNodes {
 	led, leads := d.h.opts.Shards.Progress(id)
 	for _, r := range s.Replicas {
 		if r.Role == metafsm.NonVoter {
-			continue // it does not count yet
+			continue // not a replica for clients yet
 		}
 		n.replicas = append(n.replicas, r.NodeID)
 		b := d.image.Broker(r.NodeID)
@@ -73,8 +70,8 @@ func (d *describer) shard(id uint64) *shardNodes {
 	return n
 }
 
-// replicasOf returns the nodes of one partition. Who cannot serve it, because its
-// files there are damaged, is offline and not in sync.
+// replicasOf returns the nodes of one partition. A node whose files of the partition are corrupt is
+// offline and not in sync.
 func (d *describer) replicasOf(s *shardNodes, p *metafsm.Partition) (replicas, inSync, offline []int32) {
 	replicas, inSync, offline = s.replicas, s.inSync, s.offline
 	for _, node := range s.replicas {

@@ -105,7 +105,7 @@ func apis() []API { //nolint:funlen // it is a table
 			Unsupported: "GSSAPI.", Note: "Mechanisms: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER. Any other request during authentication closes the connection, after ILLEGAL_SASL_STATE if its response has a top-level error code.",
 		},
 		{
-			Key: protocol.ApiVersions, Min: 0, Max: 5, badVersion: (*Handler).rejectApiVersions, Public: true,
+			Key: protocol.ApiVersions, Min: 0, Max: protocol.ApiVersionsMax, badVersion: (*Handler).rejectApiVersions, Public: true,
 			weight: weightDefault, audit: auditDenials, onTimeout: neverWaits, sync: (*Handler).apiVersions,
 		},
 		{

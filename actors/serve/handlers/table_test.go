@@ -82,7 +82,7 @@ func TestTimeoutIsNeverASuccess(t *testing.T) {
 			t.Parallel()
 			n := newStalledNode(t, metafsm.MaxLevel)
 			if api.forward != nil { // the time limit passes at once
-				api.forward = func(c *coordinated, r *conn.Request) { n.timeOut(); c.Late(r) }
+				api.forward = func(c *coordinated, r *conn.Request) { n.timeOut(); c.RespondTimeout(r) }
 				n.h.register(&api)
 			}
 			for version := api.Min; version <= api.Max; version++ {
@@ -188,7 +188,7 @@ func newStalledNode(t *testing.T, level uint32) *stalledNode {
 		err := n.h.Serve(r)
 		if c := &stateOf(r).produce; r.Header.Key == protocol.Produce && c.Hold() { // the time limit passes at once
 			n.timeOut()
-			c.Late(r)
+			c.RespondTimeout(r)
 		}
 		return err
 	}

@@ -19,14 +19,14 @@ import (
 const (
 	OffsetsTopic      = "__consumer_offsets"
 	TransactionsTopic = "__transaction_state"
-	// kafkasMetadataTopic is the name of the log of Kafka's controllers. There is none here,
-	// but tools take the topic for it.
+	// kafkasMetadataTopic is the log of Kafka's controllers. The name is reserved, because tools
+	// would mistake a topic for it.
 	kafkasMetadataTopic = "__cluster_metadata"
 )
 
 func isInternal(name string) bool { return name == OffsetsTopic || name == TransactionsTopic }
 
-// topicSpec is a topic as a client asks for it.
+// topicSpec is a topic as a client requests it.
 type topicSpec struct {
 	name       string
 	partitions int32     // -1: the broker's default
@@ -36,12 +36,11 @@ type topicSpec struct {
 	internal   bool
 }
 
-// planAttempts bounds how often a change is planned again because the image
-// it was planned on had been overtaken.
+// planAttempts bounds how often a change is planned again because its image was stale.
 const planAttempts = 10
 
-// createTopic creates a topic and waits until it can be used; with
-// validateOnly it only says what would happen.
+// createTopic creates a topic and waits until it is usable. With validateOnly it only returns the
+// result.
 func (h *Handler) createTopic(ctx context.Context, spec *topicSpec, validateOnly bool) itemResult {
 	var id metafsm.TopicID
 	if _, err := rand.Read(id[:]); err != nil {
@@ -52,10 +51,9 @@ func (h *Handler) createTopic(ctx context.Context, spec *topicSpec, validateOnly
 	})
 }
 
-// change plans a command on the present image and proposes it, again if the
-// image was overtaken, and waits until the topic's partitions can be used. This
-// node may be behind: it answers without a proposal only once it is sure,
-// so that who is told that a topic was deleted can create it again anywhere.
+// change plans a command on the current image and proposes it, retries if the image was stale, and
+// waits until the topic's partitions are usable. It returns a result without a proposal only from a
+// confirmed image, so a client can recreate a deleted topic on any node.
 func (h *Handler) change(ctx context.Context, validateOnly bool,
 	plan func(*metafsm.Image) (metafsm.Command, []metafsm.CreateShard, itemResult),
 ) itemResult {
@@ -79,7 +77,7 @@ func (h *Handler) change(ctx context.Context, validateOnly bool,
 		case decided:
 			return res
 		case len(newShards) > 0:
-			// The topic's shards come first; the topic is planned on them.
+			// Create the shards first, then plan the topic on them.
 			if res := h.createShards(ctx, newShards); res.err != nil {
 				return res
 			}
@@ -96,7 +94,7 @@ func (h *Handler) change(ctx context.Context, validateOnly bool,
 		}
 		return fromResult(&out)
 	}
-	return rejection(kerr.RequestTimedOut, "the cluster's metadata changed too often meanwhile")
+	return rejection(kerr.RequestTimedOut, "The cluster metadata changed repeatedly during the request. Retry.")
 }
 
 func commandsOf(shards []metafsm.CreateShard) []metafsm.Command {
@@ -167,11 +165,10 @@ func overrides(configs map[string]*string) []metafsm.Override {
 	return out
 }
 
-// deletedCheck is how often a wait for a partition to open looks if it still exists.
+// deletedCheck is how often waitOpen checks that the partition still exists.
 const deletedCheck = 250 * time.Millisecond
 
-// waitOpen waits until the partitions are open as far as this node hosts them,
-// are deleted again, or ctx ends.
+// waitOpen waits until the local ones of the partitions are open or deleted, or ctx is done.
 func (h *Handler) waitOpen(ctx context.Context, partitions []metafsm.Partition) {
 	image := h.opts.Metadata.Image()
 	for i := range partitions {

@@ -14,30 +14,30 @@ import (
 	"chronik/cluster/shardfsm"
 )
 
-// Transactions is what handlers need of transactions.
+// Transactions gives handlers access to transaction coordinators and producer state.
 type Transactions interface {
-	// Handle has this node's coordinators answer a request through reply, exactly once, now
-	// or later, from any goroutine.
+	// Handle passes a request to this node's coordinators. It calls reply exactly once, now or
+	// later, from any goroutine.
 	Handle(req kmsg.Request, reply func(kmsg.Response))
-	// Ask has the coordinator of a transactional id answer, wherever it is. It blocks until
-	// ctx ends.
+	// Ask sends a request to the coordinator of a transactional id, on any node. It blocks at most
+	// until ctx is done.
 	Ask(ctx context.Context, id string, req kmsg.Request) (kmsg.Response, error)
-	// Producer tells what a partition that this node leads knows of a producer, false if it
-	// cannot have transactions at the moment.
+	// Producer returns a producer's state in a partition that this node leads, or false if the
+	// partition cannot take part in transactions now.
 	Producer(h *partition.Handle, id int64) (shardfsm.ProducerInfo, bool)
-	// Producers tells what such a partition knows of all producers.
+	// Producers returns the state of all producers in such a partition.
 	Producers(h *partition.Handle) []shardfsm.ProducerInfo
-	// Write writes markers to partitions of one shard that this node leads. An error tells
-	// that the outcome is not known.
+	// Write writes markers to partitions of one shard that this node leads. After an error the
+	// outcome is unknown.
 	Write(ctx context.Context, shard uint64, markers []entry.Marker) ([]shardfsm.Code, error)
 }
 
-// transactional tells if transactions are served: the cluster's level decides.
+// transactional reports whether the cluster's feature level allows transactions.
 func (h *Handler) transactional() bool {
 	return h.opts.Transactions != nil && h.opts.Metadata.Image().Level() >= shardfsm.TxnLevel
 }
 
-// Versions from which the broker adds partitions to transactions itself (KIP-890), and from
+// The first versions in which the broker adds partitions to transactions itself (KIP-890), and in
 // which clients know TRANSACTION_ABORTABLE.
 const (
 	produceAddsFrom     = 12
@@ -50,12 +50,12 @@ const (
 // verifyTimeout bounds how long the coordinator may take.
 const verifyTimeout = 5 * time.Second
 
-// verifyPause is the time between two questions to a coordinator that moves.
+// verifyPause is the delay between retries while the coordinator moves.
 const verifyPause = 20 * time.Millisecond
 
-// addToTransaction asks the coordinator to add partitions to a transaction, or if they are part of it
-// already. It returns a Kafka code. Like other answers that need a leader it waits for the
-// next coordinator up to settleLimit.
+// addToTransaction asks the coordinator to add partitions to a transaction or, unless add is set,
+// to verify that they are in it. It returns a Kafka error code. It waits up to settleLimit for a
+// new coordinator.
 func (h *Handler) addToTransaction(ctx context.Context, id string, pid int64, epoch int16, add bool, topics []kmsg.AddPartitionsToTxnRequestTransactionTopic) int16 {
 	for until := time.Now().Add(settleLimit); ; {
 		code := h.requestAddPartitions(ctx, id, pid, epoch, add, topics)
@@ -101,9 +101,9 @@ func (h *Handler) requestAddPartitions(ctx context.Context, id string, pid int64
 	return 0
 }
 
-// markerPassed tells if a marker has come since guard was read, and reads it again. A producer that
-// goes on at once may ask while those of its last transaction are on their way: the coordinator has
-// waited for them, and is asked once more.
+// markerPassed reports whether a marker was written since guard was read, and updates guard. A
+// producer may start a transaction while the markers of its previous one are in flight. The
+// coordinator has then waited for them, and is asked again.
 func (h *Handler) markerPassed(hd *partition.Handle, pid int64, guard *uint64) bool {
 	known, ok := h.opts.Transactions.Producer(hd, pid)
 	if !ok || uint64(known.LastMarkerEnd) == *guard {

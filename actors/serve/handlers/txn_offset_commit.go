@@ -81,7 +81,7 @@ func (h *Handler) verifyOffsets(ctx context.Context, q *kmsg.TxnOffsetCommitRequ
 		if q.Version < offsetsAbortFrom {
 			code = kerr.InvalidTxnState.Code
 		}
-	case kerr.NotCoordinator, kerr.CoordinatorNotAvailable: // the group's coordinator is the right one
+	case kerr.NotCoordinator, kerr.CoordinatorNotAvailable: // the client must not look for another group coordinator
 		code = kerr.CoordinatorLoadInProgress.Code
 	}
 	return guard, code

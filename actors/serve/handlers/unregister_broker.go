@@ -8,9 +8,8 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// unregisterBroker serves UnregisterBroker 0: the cluster forgets a broker that
-// is away for good. It is refused while the broker is alive or a member of a
-// shard; "chronik cluster remove" takes it out of its shards first.
+// unregisterBroker serves UnregisterBroker, which removes a permanently lost broker. It fails while
+// the broker is alive or a member of a shard; "chronik cluster remove" moves its replicas first.
 func (h *Handler) unregisterBroker(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.UnregisterBrokerRequest)
 	resp := q.ResponseKind().(*kmsg.UnregisterBrokerResponse)

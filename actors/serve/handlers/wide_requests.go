@@ -7,22 +7,21 @@ import (
 	"chronik/actors/runtime"
 )
 
-// wideFrom is the number of partitions from which a request takes its turn, and a fetch
-// gives back what it does not need while it waits.
+// wideFrom is the number of partitions from which a request is wide: it needs a turn, and a fetch
+// releases its buffers while it waits.
 const wideFrom = 256
 
-// newTurns returns the turns of requests for many partitions, each of which takes some
-// milliseconds and megabytes. No more of them are worked on at a time than there are
-// processors: a short request would else wait until all have had their share of those, and
-// the memory of all would be taken at once.
+// newTurns returns the semaphore for wide requests, each of which takes milliseconds and megabytes.
+// It admits one per CPU. Otherwise a short request would wait for the time slices of all of them,
+// and all would hold their memory at the same time.
 func newTurns() *runtime.Credits {
 	return runtime.NewCredits("turns", int64(goruntime.GOMAXPROCS(0)))
 }
 
-// turn is one that somebody may have. It belongs to one goroutine.
+// turn is one permit of that semaphore, or none. It belongs to one goroutine.
 type turn struct{ of *runtime.Credits }
 
-// take waits for a turn, if there is none. It fails when ctx ends.
+// take waits for a permit unless t has one. It fails when ctx is done.
 func (t *turn) take(ctx context.Context, turns *runtime.Credits) error {
 	if t.of != nil {
 		return nil

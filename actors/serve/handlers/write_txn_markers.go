@@ -12,8 +12,8 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// writeTxnMarkers serves WriteTxnMarkers 1-2, by which admins end transactions that hang. The
-// coordinators here write markers on their own way.
+// writeTxnMarkers serves WriteTxnMarkers, with which operators end hanging transactions. Chronik's
+// own coordinators do not use this API.
 func (h *Handler) writeTxnMarkers(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.WriteTxnMarkersRequest)
 	resp := q.ResponseKind().(*kmsg.WriteTxnMarkersResponse)

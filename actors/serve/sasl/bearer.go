@@ -87,5 +87,5 @@ func failureMessage(mechanism string) string {
 	if mechanism == oauth.Mechanism {
 		return "Authentication failed: " + oauth.Rejection + ". The broker's log names the reason."
 	}
-	return "Authentication failed: the user name or the password is wrong, or the user has none for " + mechanism + "."
+	return "Authentication failed: invalid user name or password, or the user has no credential for " + mechanism + "."
 }

@@ -139,7 +139,7 @@ func (g *Gate) serve(s *session, r *conn.Request) error {
 		case key == protocol.SaslHandshake:
 			return g.handshake(s, r)
 		case key == protocol.ApiVersions && s.stage == initial:
-			if r.Header.Version <= apiVersionsMax {
+			if r.Header.Version <= protocol.ApiVersionsMax {
 				s.stage = awaitsHandshake // after an unsupported version, the client retries with a supported one
 			}
 			return g.opts.Next.Serve(r)
@@ -178,9 +178,6 @@ func outOfOrder(r *conn.Request) kmsg.Response {
 	}
 	return resp
 }
-
-// apiVersionsMax is the newest version of ApiVersions that is served.
-const apiVersionsMax = 5
 
 // reauthPause is the minimum time between two authentications of a connection.
 const reauthPause = time.Second
@@ -245,7 +242,7 @@ func (g *Gate) authenticate(s *session, r *conn.Request) error {
 		token = req.SASLAuthBytes
 	}
 	if s.by != "" && s.by != s.mechanism {
-		reason := fmt.Errorf("user %s re-authenticates with another mechanism", s.user)
+		reason := fmt.Errorf("user %s tried to re-authenticate with a different mechanism", s.user)
 		g.record(r, s.mechanism, s.user, reason)
 		return &conn.RefusalError{Err: reason}
 	}
@@ -256,14 +253,14 @@ func (g *Gate) authenticate(s *session, r *conn.Request) error {
 	answer, id, err := g.step(s, r, token)
 	user := id.user
 	if err == nil && user != "" && s.user != "" && user != s.user {
-		err = fmt.Errorf("the connection of user %s cannot become that of user %s", s.user, user)
+		err = fmt.Errorf("user %s tried to re-authenticate as user %s", s.user, user)
 	}
 	if err != nil && s.mechanism == oauth.Mechanism {
 		return g.rejectToken(s, r, err)
 	}
 	if err != nil {
 		g.record(r, s.mechanism, s.claimedUser(token), err)
-		return g.fail(s, r, fmt.Errorf("login by %s: %w", s.mechanism, err))
+		return g.fail(s, r, fmt.Errorf("%s authentication: %w", s.mechanism, err))
 	}
 	var lifetime time.Duration
 	if user != "" {

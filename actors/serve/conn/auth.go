@@ -7,48 +7,48 @@ import (
 	"chronik/protocol"
 )
 
-// loginTimeout is how long a client may take to log in where that is asked for.
+// loginTimeout is how long a client of a SASL listener may take to authenticate.
 const loginTimeout = 30 * time.Second
 
-// errNoLogin ends the connection of a client that does not say who it is.
-var errNoLogin = errors.New("the client has not logged in in time")
+// errNoLogin closes a connection after loginTimeout.
+var errNoLogin = errors.New("the client did not authenticate in time")
 
-// admission is that a client has logged in.
+// admission records a successful authentication.
 type admission struct {
 	user string
-	// revoked returns why the user may not stay, nil if he may. It is asked from time to time
-	// from another goroutine.
+	// revoked returns an error once the connection must be closed. The watchdog calls it
+	// periodically.
 	revoked func() error
 }
 
-// Admit tells that the client has logged in as a user. Until then a listener with
-// [Options.Login] reads short requests only, and not for long. Only the reader goroutine may
-// call it; a later call has to name the same user.
+// Admit records that the client has authenticated as user. Until then, a listener with
+// [Options.Login] reads only short requests, for a limited time. Only the reader goroutine may call
+// it, always with the same user.
 func (c *Conn) Admit(user string, revoked func() error) {
 	c.admitted.Store(&admission{user, revoked})
 	c.log = c.log.With().Str("user", user).Logger()
 	c.user = user
 }
 
-// ReadBare has the next frames be read without a request header, until it is called with
-// false. Only the reader goroutine may call it.
+// ReadBare sets whether the next frames lack a request header. Only the reader goroutine may call
+// it.
 func (c *Conn) ReadBare(bare bool) { c.bare = bare }
 
-// Refuse ends the connection once the request that is being handled is answered. Only the
-// reader goroutine may call it.
+// Refuse closes the connection after the response to the current request. Only the reader goroutine
+// may call it.
 func (c *Conn) Refuse(reason error) { c.refused = &RefusalError{reason} }
 
-// RefusalError ends the connection of a client that is not let in.
+// RefusalError closes the connection of a client that failed to authenticate.
 type RefusalError struct{ Err error }
 
 func (e *RefusalError) Error() string { return e.Err.Error() }
 func (e *RefusalError) Unwrap() error { return e.Err }
 
-// AsksForLogin tells if the connection is one of a listener whose clients have to log in.
+// AsksForLogin reports whether the connection's listener requires SASL.
 func (c *Conn) AsksForLogin() bool { return c.srv.opts.Login }
 
-// shut tells if nobody has logged in who has to.
-func (c *Conn) shut() bool { return c.srv.opts.Login && c.admitted.Load() == nil }
+// unauthenticated reports whether the client still has to authenticate.
+func (c *Conn) unauthenticated() bool { return c.srv.opts.Login && c.admitted.Load() == nil }
 
 // frameBounds returns how long the next frame may be.
 func (c *Conn) frameBounds() (least, most int64) {
@@ -57,11 +57,11 @@ func (c *Conn) frameBounds() (least, most int64) {
 		least = 1
 	}
 	switch {
-	case !c.shut():
+	case !c.unauthenticated():
 	case c.tokenBytes > 0:
 		most = tokenDiscardMax
 	default:
-		most = shortBytes // which takes nothing from others
+		most = shortBytes // short requests never block other clients
 	}
 	return least, most
 }
@@ -76,8 +76,8 @@ func (c *Conn) parse(r *Request) (err error) {
 	return err
 }
 
-// judgeLogin returns why a client may not stay.
-func (c *Conn) judgeLogin(now time.Time) error {
+// checkAuthentication returns an error if authentication has timed out or was revoked.
+func (c *Conn) checkAuthentication(now time.Time) error {
 	if !c.srv.opts.Login {
 		return nil
 	}

@@ -15,7 +15,7 @@ type tardy struct {
 
 func (t *tardy) Hold() bool { return !t.busy }
 
-func (t *tardy) Late(instead *Request) {
+func (t *tardy) RespondTimeout(instead *Request) {
 	t.late <- len(instead.Body)
 	instead.Respond(response(instead))
 }
@@ -29,9 +29,9 @@ func TestLateRequestsAreAnswered(t *testing.T) {
 	addr, budget := serve(t, Options{}, func(r *Request) error {
 		switch r.Header.CorrelationID {
 		case 1:
-			r.AnswerWithin(time.Millisecond, holder)
+			r.RespondWithin(time.Millisecond, holder)
 		case 3:
-			r.AnswerWithin(time.Millisecond, &tardy{busy: true})
+			r.RespondWithin(time.Millisecond, &tardy{busy: true})
 		}
 		requests <- r
 		return nil

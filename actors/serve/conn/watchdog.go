@@ -7,29 +7,28 @@ import (
 	"time"
 )
 
-// watchInterval is how often a server looks after its connections.
+// watchInterval is how often a server checks its connections.
 const watchInterval = time.Second
 
-// Reasons for which a server ends a connection.
+// Reasons for which a server closes a connection.
 var (
-	errGone     = errors.New("the client is gone")
-	errIdle     = errors.New("no request for a long time")
-	errReplaced = errors.New("no request for a while, and another client needs the connection")
-	errUnread   = errors.New("the client does not read its answers")
+	errGone     = errors.New("the client disconnected")
+	errIdle     = errors.New("idle timeout")
+	errReplaced = errors.New("evicted: the connection is idle, and the connection limit is reached")
+	errUnread   = errors.New("the client is not reading its responses")
 )
 
-// progress is what a server knows of a connection from the last time it looked.
+// progress is a connection's state at the watchdog's previous check.
 type progress struct {
-	holding bool      // answers that the client has not taken
-	writing bool      // the first of them, for which no other answer is awaited
+	holding bool      // there are unread responses
+	writing bool      // the writer is blocked on them
 	written int64     // of Conn.written
-	since   time.Time // when the client last took something, or any of these changed
-	busy    time.Time // when there last was a request
+	since   time.Time // when the client last read, or any of the above changed
+	busy    time.Time // when a request was last in flight
 }
 
-// watch ends connections whose clients are gone or useless. Each would notice by itself
-// while it reads or writes, but not while a request waits, and a client that does nothing
-// causes nothing to notice.
+// watch is the watchdog: it closes disconnected, idle and stuck connections. A connection notices a
+// disconnect itself only while it reads or writes, not while a request waits.
 func (s *Server) watch() {
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()
@@ -47,12 +46,12 @@ func (s *Server) watch() {
 			}
 			s.mu.Unlock()
 			for _, c := range all {
-				if reason := c.judge(now); reason != nil {
+				if reason := c.closeReason(now); reason != nil {
 					c.lost(reason)
 				}
 			}
 			if s.budget.unread.excess() > 0 {
-				s.makeRoom(all, now)
+				s.evictStuck(all, now)
 			} else {
 				tick.Reset(watchInterval)
 			}
@@ -62,19 +61,19 @@ func (s *Server) watch() {
 	}
 }
 
-// judge returns why a connection has to end, nil if it may go on.
-func (c *Conn) judge(now time.Time) error {
-	at, opts := c.outbox.look(), &c.srv.opts
+// closeReason returns the reason to close a connection, or nil.
+func (c *Conn) closeReason(now time.Time) error {
+	at, opts := c.outbox.snapshot(), &c.srv.opts
 	if was, written := &c.seen, c.written.Load(); at.unread == 0 || !was.holding || at.writing != was.writing || written != was.written {
 		was.holding, was.writing, was.written, was.since = at.unread > 0, at.writing, written, now
 	}
 	if at.waits {
-		c.answerLate(now)
+		c.respondToTimeouts(now)
 	}
 	if at.writing || at.waits || c.reading.Load() > 0 {
 		c.seen.busy = now
 	}
-	if err := c.judgeLogin(now); err != nil {
+	if err := c.checkAuthentication(now); err != nil {
 		return err
 	}
 	switch {
@@ -96,19 +95,18 @@ func (c *Conn) judge(now time.Time) error {
 	return nil
 }
 
-// idle tells if nothing is under way on a connection, and about since when.
+// idle reports whether a connection has nothing in flight, and approximately since when.
 func (c *Conn) idle() (bool, time.Time) {
-	at := c.outbox.look()
+	at := c.outbox.snapshot()
 	return !at.writing && !at.waits && at.unread == 0 && c.reading.Load() == 0, at.since
 }
 
-// deserted tells if a client has gone whom nobody listens to.
-func (c *Conn) deserted() bool {
-	return (c.away.Load() || c.outbox.look().waits) && hungUp(c.socket)
+// disconnected reports whether the client has disconnected while the reader is not reading.
+func (c *Conn) disconnected() bool {
+	return (c.away.Load() || c.outbox.snapshot().waits) && hungUp(c.socket)
 }
 
-// hungUp tells if the other side has closed a connection, also while there are bytes of it
-// to be read.
+// hungUp reports whether the peer has closed the connection, even if unread bytes remain.
 func hungUp(nc net.Conn) (gone bool) {
 	sc, ok := nc.(syscall.Conn)
 	if !ok {

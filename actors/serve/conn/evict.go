@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// spares are connections that may give way to others. Looking at all of them takes a while if there
-// are many, and further clients wait meanwhile, so one look finds several.
+// spares are idle connections that may be evicted. Scanning many connections delays new clients, so
+// one scan collects several.
 type spares struct {
 	idle []spare // the longest idle one last
 	next time.Time
@@ -18,24 +18,24 @@ type spare struct {
 }
 
 const (
-	// sparesMax is how many connections one look finds.
+	// sparesMax is how many connections one scan collects.
 	sparesMax = 64
-	// lookShare is the share of the time, one in so many, that looks may take which find nothing.
+	// lookShare limits unsuccessful scans to this fraction of the time.
 	lookShare = 10
-	// lookPauseMax bounds how long a client may be refused though there would be room.
+	// lookPauseMax bounds how long clients are rejected although a connection could be evicted.
 	lookPauseMax = 100 * time.Millisecond
 )
 
-// replaceIdle makes room for a further connection, if there is none, by ending those whose
-// clients are gone, or else the one that has had no request for the longest time: its client
-// opens another when it needs one. Only Serve calls it.
+// replaceIdle frees a slot if the server is full. It closes the connections of disconnected
+// clients, or else the longest idle one, whose client reconnects when it needs to. Only Serve calls
+// it.
 func (s *Server) replaceIdle() {
 	if !s.isFull() {
 		return
 	}
 	c := s.spares.take(s)
 	if now := time.Now(); c == nil && !now.Before(s.spares.next) {
-		if !s.findSpares(now) { // all are in use, and the next look would find that again
+		if !s.findSpares(now) { // all are in use, and an immediate rescan would find the same
 			s.spares.next = time.Now().Add(min(lookShare*time.Since(now), lookPauseMax))
 		}
 		if s.isFull() {
@@ -69,8 +69,8 @@ func (p *spares) take(s *Server) *Conn {
 	return nil
 }
 
-// findSpares looks at all connections: those without a client end, and the longest idle ones are
-// noted. It returns false if there are none.
+// findSpares scans all connections. It closes those whose client has disconnected and records the
+// longest idle ones. It returns false if it found neither.
 func (s *Server) findSpares(now time.Time) (some bool) {
 	s.mu.Lock()
 	all := make([]*Conn, 0, len(s.conns))
@@ -82,7 +82,7 @@ func (s *Server) findSpares(now time.Time) (some bool) {
 	for _, c := range all {
 		idle, since := c.idle()
 		switch {
-		case !idle && c.deserted():
+		case !idle && c.disconnected():
 			c.lost(errGone)
 			some = true
 		case idle && now.Sub(since) > s.opts.SpareIdle:

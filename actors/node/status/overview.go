@@ -43,7 +43,7 @@ func (x *Monitor) Overview(ctx context.Context) (*adminapi.Overview, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &adminapi.Overview{Notes: []string{}}
+	out := &adminapi.Overview{Load: adminapi.Load{Groups: []adminapi.GroupLag{}}, Notes: []string{}}
 	all := []*outlook{own}
 	var mu sync.Mutex // guards both while the others are asked
 	asking, cancel := x.Work.Within(ctx, core.AnswerTimeout)

@@ -12,7 +12,7 @@ import (
 // its offsets expire, so that the batch stays far below max.message.bytes.
 const maxTombstones = 2048
 
-// groupOperations are all that Kafka knows for a group: there are no ACLs.
+// groupOperations are all operations that Kafka defines for a group. This package checks no ACLs.
 const groupOperations = 1<<kmsg.ACLOperationRead | 1<<kmsg.ACLOperationDelete | 1<<kmsg.ACLOperationDescribe |
 	1<<kmsg.ACLOperationDescribeConfigs | 1<<kmsg.ACLOperationAlterConfigs
 
@@ -117,8 +117,8 @@ func (c *Coordinator) deleteGroups(call Call, r *kmsg.DeleteGroupsRequest) {
 	}
 }
 
-// deleteStep writes tombstones for a group's offsets, a bounded number per
-// append, and at last for the group itself.
+// deleteStep writes tombstones for a group's offsets, a bounded number per append, and finally for
+// the group itself.
 func (c *Coordinator) deleteStep(g *group, done completion) {
 	var records []Record
 	offsets := c.state.Offsets(g.id)

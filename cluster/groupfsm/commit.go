@@ -14,7 +14,7 @@ const (
 	txnTopicIDVersion    = 6
 )
 
-// committer is who wants to commit.
+// committer identifies the sender of a commit.
 type committer struct {
 	group         string
 	memberID      string
@@ -23,8 +23,8 @@ type committer struct {
 	transactional bool
 }
 
-// admit checks that a commit may be made and returns its group. The simple
-// groups of clients that manage partitions themselves come into being here.
+// admit checks that a commit is allowed and returns its group. It creates the simple groups of
+// clients that assign partitions themselves.
 func (c *Coordinator) admit(who committer, nowMs int64) (*group, int16) {
 	if !storable(who.group) {
 		return nil, codeInvalidGroupID
@@ -57,12 +57,12 @@ func (c *Coordinator) admit(who committer, nowMs int64) (*group, int16) {
 		// The generation is right but the assignment is not known yet.
 		return nil, codeRebalanceInProgress
 	}
-	c.touch(g, m, nowMs) // a commit is as good as a heartbeat
+	c.touch(g, m, nowMs) // a commit counts as a heartbeat
 	return g, codeNone
 }
 
-// offsetCommit handles OffsetCommit v2-v10. Partitions are checked one by one;
-// the good ones are written together and answered when they have applied.
+// offsetCommit handles OffsetCommit v2-v10. It checks each partition, writes the valid ones
+// together and responds once they have applied.
 func (c *Coordinator) offsetCommit(call Call, r *kmsg.OffsetCommitRequest) {
 	g, code := c.admit(committer{
 		group: r.Group, memberID: r.MemberID, instanceID: r.InstanceID, generation: r.Generation,
@@ -90,9 +90,8 @@ func (c *Coordinator) offsetCommit(call Call, r *kmsg.OffsetCommitRequest) {
 	c.writeOffsets(g, call.Token, resp, &w)
 }
 
-// txnOffsetCommit handles TxnOffsetCommit v0-v6: the offsets stay pending
-// until the transaction's marker. That the producer may write is checked by
-// the partition's log.
+// txnOffsetCommit handles TxnOffsetCommit v0-v6. The offsets stay pending until the transaction's
+// marker. The partition's log checks that the producer may write.
 func (c *Coordinator) txnOffsetCommit(call Call, r *kmsg.TxnOffsetCommitRequest) {
 	g, code := c.admit(committer{
 		group: r.Group, memberID: r.MemberID, instanceID: r.InstanceID,
@@ -128,13 +127,13 @@ func txnGeneration(r *kmsg.TxnOffsetCommitRequest) int32 {
 	return r.Generation
 }
 
-// offsetWrite is what a commit writes, and where its answer has the error of each record.
+// offsetWrite holds a commit's records and, for each, its error field in the response.
 type offsetWrite struct {
 	records []Record
 	codes   []*int16
 }
 
-// add notes the outcome of a partition's check in the answer, and its offset if that is good.
+// add stores a partition's error code in the response and, if that is 0, adds its record.
 func (w *offsetWrite) add(g *group, topic resolved, partition int32, o Offset, code int16, answer *int16) {
 	if *answer = code; code == codeNone {
 		o.TopicID = topic.id
@@ -143,7 +142,7 @@ func (w *offsetWrite) add(g *group, topic resolved, partition int32, o Offset, c
 	}
 }
 
-// writeOffsets appends commits and answers resp after they have applied.
+// writeOffsets appends commits and sends resp once they have applied.
 func (c *Coordinator) writeOffsets(g *group, token uint64, resp kmsg.Response, w *offsetWrite) {
 	if len(w.records) == 0 {
 		c.reply(token, resp)
@@ -164,12 +163,12 @@ func (c *Coordinator) writeOffsets(g *group, token uint64, resp kmsg.Response, w
 // noTopicID is the id of a topic that is known by its name only.
 var noTopicID [16]byte
 
-// resolved is a topic that a request named in one way or the other.
+// resolved is a topic that a request identified by name or by ID.
 type resolved struct {
 	name       string
 	id         [16]byte
 	partitions int32
-	byID       bool // the client knows which topic of the name it means
+	byID       bool // the client sent the ID, so it means this incarnation of the topic
 }
 
 func (c *Coordinator) resolve(name string, id [16]byte, byID bool) (resolved, int16) {
@@ -186,8 +185,8 @@ func (c *Coordinator) resolve(name string, id [16]byte, byID bool) (resolved, in
 	return resolved{name: name, id: have, partitions: partitions}, codeNone
 }
 
-// javaLen is the length of a string in Java: in units of UTF-16, of which a character has one
-// or two, and never more than it has bytes here.
+// javaLen returns a string's length in UTF-16 code units, as Java counts it. That never exceeds its
+// length in bytes.
 func javaLen(s string) int {
 	n := 0
 	for _, r := range s {

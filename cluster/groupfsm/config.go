@@ -22,11 +22,10 @@ type Config struct {
 	// NewMemberJoinTimeout ends the JoinGroup of a member that never got its
 	// id, because such a member cannot heartbeat. Default 5 min, as in Kafka.
 	NewMemberJoinTimeout time.Duration
-	// PersistRetry is how long to wait before writing an empty group's
-	// generation again after the log refused it. Default 1 s.
+	// PersistRetry is the pause before an empty group's record is written again after the log
+	// rejected it. Default 1 s.
 	PersistRetry time.Duration
-	// MaxGroupSize is group.max.size, the most members of a group. Default
-	// without limit.
+	// MaxGroupSize is group.max.size, the maximum number of members. Default unlimited.
 	MaxGroupSize int
 	// MaxMetadataBytes is offset.metadata.max.bytes, which Kafka compares with the length of a
 	// Java string. Default 4096.

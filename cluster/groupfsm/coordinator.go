@@ -12,8 +12,8 @@ const (
 	groupTypeClassic     = "classic"
 )
 
-// Topics is the cluster's topics as the coordinator needs to see them.
-// Implementations answer from an immutable image and do not block.
+// Topics looks up the cluster's topics. Implementations use an immutable metadata image and do not
+// block.
 type Topics interface {
 	// Topic returns a topic's id and number of partitions.
 	Topic(name string) (id [16]byte, partitions int32, ok bool)
@@ -21,24 +21,24 @@ type Topics interface {
 	Name(id [16]byte) (name string, ok bool)
 }
 
-// Call is what a request brings besides its body.
+// Call is the context of a request.
 type Call struct {
-	// Token names the request in the [Reply] that answers it, now or later.
+	// Token identifies the request in its [Reply], which may come from a later call.
 	Token uint64
 	// NowMs is the time in milliseconds since 1970.
 	NowMs int64
 	// ClientID and ClientHost describe the connection.
 	ClientID, ClientHost string
-	// Unique is a random string for a member id, should one be made.
+	// Unique is a random suffix, used if a member ID is generated.
 	Unique string
-	// Guard belongs to a TxnOffsetCommit: what its partition knew of the producer when the
-	// transaction was verified (R23).
+	// Guard is set for a TxnOffsetCommit. It identifies the producer's state in the partition when
+	// the transaction was verified (R23).
 	Guard uint64
 }
 
-// Reply answers one request. Each token is answered exactly once.
+// Reply is the response to one request. Each token gets exactly one.
 type Reply struct {
-	// Token is the request's.
+	// Token is that of the [Call].
 	Token uint64
 	// Response has the request's version.
 	Response kmsg.Response
@@ -46,7 +46,7 @@ type Reply struct {
 
 // Effects is what the caller must do for a decision.
 type Effects struct {
-	// Replies may be sent at once.
+	// Replies may be sent immediately.
 	Replies []Reply
 	// Timers are new deadlines to watch.
 	Timers []Timer
@@ -63,18 +63,18 @@ type Effects struct {
 	Commits int
 }
 
-// Transaction says under whose producer id records are to be appended.
+// Transaction names the producer under which records are appended.
 type Transaction struct {
 	// ID is the transactional id.
 	ID string
 	// ProducerID and ProducerEpoch are the client's.
 	ProducerID    int64
 	ProducerEpoch int16
-	// Guard is the Call's.
+	// Guard is that of the [Call].
 	Guard uint64
 }
 
-// write is an append in flight and how to go on after it.
+// write is an append in flight and its continuations.
 type write struct {
 	applied func(nowMs int64)
 	failed  func(code int16, nowMs int64)
@@ -88,11 +88,11 @@ type Coordinator struct {
 	topics Topics
 	groups map[string]*group
 	out    Effects
-	day    int64 // how far the time of day is ahead, see SetAhead
-	ahead  int64 // how far that of records is
+	day    int64 // how far the wall clock is ahead; see SetAhead
+	ahead  int64 // how far record timestamps are ahead
 	known  bool  // see TopicsKnown
 	size   int64 // see Size
-	doubt  bool  // whether an offset is of a topic that exists is not known yet
+	doubt  bool  // the current fetch met an offset whose topic may or may not exist
 }
 
 // NewCoordinator builds the coordinator at the start of a leadership, when
@@ -115,31 +115,29 @@ func NewCoordinator(cfg Config, state *State, topics Topics, nowMs int64) (*Coor
 	return c, c.take()
 }
 
-// SetAhead tells by how many milliseconds the time of day, and the time by which the log is
-// stamped, are ahead of the time that calls name from now on. That runs on evenly, for the
-// sessions of members; what the log says has to mean the same to the next leader. The stamps
-// may be later than the time of day, but nothing expires by them: a machine's clock that is
-// wrong may be what makes them so.
+// SetAhead sets how many milliseconds the wall clock (day) and record timestamps (stamp) are ahead
+// of Call.NowMs. NowMs is monotonic, for member sessions, while times in the log must mean the same
+// to the next leader. Timestamps may be later than the wall clock, but nothing expires by them,
+// because a wrong machine clock may be the cause.
 func (c *Coordinator) SetAhead(day, stamp int64) { c.day, c.ahead = day, stamp }
 
-// TopicsKnown tells that the topics are from now on those of the time when the leadership
-// began, or newer ones. Until then a commit that belongs to no known topic may be older
-// than the topic of that name, or newer than what this node knows.
+// TopicsKnown reports that Topics is now at least as recent as the start of the leadership. Until
+// then, a commit for an unknown topic ID may be older than the topic of that name, or newer than
+// this node's metadata.
 func (c *Coordinator) TopicsKnown() { c.known = true }
 
-// dayMs returns the time to write down for the time of a call.
+// dayMs converts the time of a call to a record timestamp.
 func (c *Coordinator) dayMs(nowMs int64) int64 { return nowMs + c.ahead }
 
-// Busy tells if a group has an append in flight. Then only heartbeats and
-// reads may be decided for it.
+// Busy reports whether a group has an append in flight. If so, only heartbeats and reads may be
+// decided for it.
 func (c *Coordinator) Busy(groupID string) bool {
 	g := c.groups[groupID]
 	return g != nil && g.inFlight != nil
 }
 
-// Turn returns the group in whose turn a request has to be decided, and
-// false for reads and heartbeats, which need none. A request that names
-// several groups must be split first, see [Split].
+// Turn returns the group in whose queue a request must wait, or false for reads and heartbeats. A
+// request that names several groups must be split first; see [Split].
 func Turn(req kmsg.Request) (groupID string, ok bool) {
 	switch r := req.(type) {
 	case *kmsg.JoinGroupRequest:
@@ -162,9 +160,8 @@ func Turn(req kmsg.Request) (groupID string, ok bool) {
 	return "", false
 }
 
-// Decide handles one request. It may be called for a Busy group only if
-// [Turn] says that the request needs no turn. The request is not kept, but the bytes that
-// members bring to others are.
+// Decide handles one request. For a Busy group it may be called only if [Turn] returns false. The
+// request is not retained, but the member metadata and assignments in it are.
 func (c *Coordinator) Decide(call Call, req kmsg.Request) Effects {
 	switch r := req.(type) {
 	case *kmsg.JoinGroupRequest:
@@ -200,8 +197,7 @@ func (c *Coordinator) Decide(call Call, req kmsg.Request) Effects {
 	return c.take()
 }
 
-// Applied tells that the append in flight for a group has been replayed into
-// the State.
+// Applied reports that the append in flight for a group has been replayed into the State.
 func (c *Coordinator) Applied(groupID string, nowMs int64) Effects {
 	if w, g := c.takeWrite(groupID); w != nil {
 		w.applied(nowMs)
@@ -210,8 +206,8 @@ func (c *Coordinator) Applied(groupID string, nowMs int64) Effects {
 	return c.take()
 }
 
-// Failed tells that the append in flight for a group was refused with a
-// Kafka error code and will not apply, or only before any later append.
+// Failed reports that the append in flight for a group failed with a Kafka error code. It either
+// never applies or applies before any later append.
 func (c *Coordinator) Failed(groupID string, code int16, nowMs int64) Effects {
 	if w, g := c.takeWrite(groupID); w != nil {
 		w.failed(code, nowMs)
@@ -230,7 +226,7 @@ func (c *Coordinator) takeWrite(groupID string) (*write, *group) {
 	return w, g
 }
 
-// Timeout handles a deadline that has passed, in the group's turn.
+// Timeout handles a deadline that has passed. The group must not be Busy.
 func (c *Coordinator) Timeout(t Timer, nowMs int64) Effects {
 	g := c.groups[t.Group]
 	if g == nil {
@@ -256,10 +252,8 @@ func (c *Coordinator) Timeout(t Timer, nowMs int64) Effects {
 	return c.take()
 }
 
-// Resign ends the leadership: every parked request is answered with
-// NOT_COORDINATOR. The coordinator must not be used afterwards. Answers that
-// an append in flight was to give are the caller's to give: it knows their
-// requests.
+// Resign ends the leadership and fails every parked request with NOT_COORDINATOR. The coordinator
+// must not be used afterwards. The caller must itself respond to requests that wait for an append.
 func (c *Coordinator) Resign() Effects {
 	for _, id := range slices.Sorted(maps.Keys(c.groups)) {
 		g := c.groups[id]
@@ -292,7 +286,7 @@ func (c *Coordinator) reply(token uint64, resp kmsg.Response) {
 	c.out.Replies = append(c.out.Replies, Reply{Token: token, Response: resp})
 }
 
-// append asks for records to be written; the group is busy until then.
+// append requests a write. The group is busy until its outcome is known.
 func (c *Coordinator) append(g *group, w *write, records ...Record) {
 	c.out.Records = append(c.out.Records, records...)
 	c.out.Group = g.id
@@ -315,14 +309,14 @@ func (c *Coordinator) due(a *alarm, t Timer, nowMs int64) bool {
 	return due
 }
 
-// touch starts a member's session anew.
+// touch renews a member's session.
 func (c *Coordinator) touch(g *group, m *member, nowMs int64) {
 	c.arm(&m.session, nowMs+int64(m.sessionMs), Timer{Kind: TimerSession, Group: g.id, Member: m.id})
 }
 
-// forgetIfUnused drops a group that nobody uses and the log does not know,
-// such as one made for a member id that was never used. One whose record was
-// refused is kept for the next try, or its generation would start over.
+// forgetIfUnused drops an unused group that is not in the log, such as one created for a member ID
+// that was never used. A group whose record was rejected is kept for the retry; otherwise its
+// generation would start over.
 func (c *Coordinator) forgetIfUnused(g *group) {
 	c.measure(g)
 	if g.state == Empty && len(g.pendingJoin) == 0 && g.inFlight == nil && g.timers.persist.atMs == 0 && !c.state.has(g.id) {

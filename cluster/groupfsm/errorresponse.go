@@ -4,11 +4,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ErrorResponse answers a whole group request with one Kafka error code, in
-// the place where that API and version carries it: at the top, per group, or
-// per partition. For a request of another kind it returns nil, since an empty
-// response reports success. Code 0 is allowed where the response has only
-// codes. A code that the API's clients do not expect becomes an equivalent one.
+// ErrorResponse fails a whole group request with one Kafka error code, in the field where that API
+// and version carries it: top level, per group or per partition. It returns nil for other APIs,
+// because an empty response would report success. Code 0 is allowed where the response has only
+// codes. A code that the API's clients do not expect is replaced with an equivalent one.
 func ErrorResponse(req kmsg.Request, code int16) kmsg.Response {
 	code = expected(req, code)
 	switch r := req.(type) {
@@ -97,8 +96,8 @@ func txnCommitError(r *kmsg.TxnOffsetCommitRequest, code int16) *kmsg.TxnOffsetC
 	return resp
 }
 
-// fetchError puts the code at the top (v2-v7) or into each group (v8 and
-// later); v1 has room only in the partitions.
+// fetchError puts the code at the top level (v2-v7), in each group (v8 and later) or in each
+// partition (v1).
 func fetchError(r *kmsg.OffsetFetchRequest, code int16) kmsg.Response {
 	resp := r.ResponseKind().(*kmsg.OffsetFetchResponse)
 	switch {

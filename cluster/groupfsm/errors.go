@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Kafka's error codes, as far as the group protocol uses them.
+// The Kafka error codes that the group protocol uses.
 const (
 	codeNone                     int16 = 0
 	codeUnknownServerError       int16 = -1
@@ -52,14 +52,14 @@ const (
 // unchanged and the next record may be replayed: Kafka skips them as well.
 var ErrUnknownRecord = errors.New("unknown record key version")
 
-// RecordError says that a record's key or value could not be decoded. The
-// state is unchanged, on every replica alike.
+// RecordError reports a record whose key or value could not be decoded. Every replica leaves its
+// state unchanged.
 type RecordError struct {
 	// Offset is the record's offset in the partition.
 	Offset int64
 	// Part is "key" or "value".
 	Part string
-	// Err is the decoder's complaint.
+	// Err is the decoder's error.
 	Err error
 }
 
@@ -71,9 +71,9 @@ func (e *RecordError) Error() string {
 // Unwrap returns the decoder's error.
 func (e *RecordError) Unwrap() error { return e.Err }
 
-// groupWriteError maps the outcome of appending group metadata to what a
-// member is told, as Kafka does: an unavailable log is retried at the same
-// coordinator, a log that moved sends the client to find the coordinator.
+// groupWriteError maps the error of a group metadata append to the member's error, as Kafka does.
+// If the log is unavailable, the client retries at the same coordinator. If it has moved, the
+// client looks up the coordinator again.
 func groupWriteError(code int16) int16 {
 	switch code {
 	case codeUnknownTopicOrPartition, codeNotEnoughReplicas, codeNotEnoughReplicasAppend, codeRequestTimedOut:
@@ -87,28 +87,28 @@ func groupWriteError(code int16) int16 {
 	}
 }
 
-// expected returns what the clients of an API are told in place of a code that they do not
-// expect and would report as a failure, as Kafka does.
+// expected replaces an error code that the API's clients do not expect and would report as a
+// failure, as Kafka does.
 func expected(req kmsg.Request, code int16) int16 {
 	switch req.(type) {
 	case *kmsg.OffsetFetchRequest:
 		if code == codeCoordinatorNotAvailable {
-			return codeNotCoordinator // Java's clients expect the other one from 3.9 on
+			return codeNotCoordinator // Java clients handle COORDINATOR_NOT_AVAILABLE only from 3.9 on
 		}
 	case *kmsg.SyncGroupRequest:
 		if code == codeCoordinatorLoading {
-			return codeRebalanceInProgress // the rebalance is forgotten: members join again
+			return codeRebalanceInProgress // the rebalance is lost, so members must rejoin
 		}
 	case *kmsg.HeartbeatRequest:
 		if code == codeCoordinatorLoading {
-			return codeNone // the session begins anew once the members are known
+			return codeNone // the session restarts once the members are loaded
 		}
 	}
 	return code
 }
 
-// offsetWriteError is groupWriteError for offset commits, where too large a
-// batch is the client's doing.
+// offsetWriteError is groupWriteError for offset commits, where an oversized batch is the client's
+// fault.
 func offsetWriteError(code int16) int16 {
 	switch code {
 	case codeMessageTooLarge, codeRecordListTooLarge, codeInvalidFetchSize:

@@ -2,20 +2,20 @@ package groupfsm
 
 import "slices"
 
-// expiry returns what tells if a group's commit for a partition has outlived its
-// retention (KIP-211):
+// expiry returns a predicate that reports whether a group's commit for a partition has expired
+// (KIP-211):
 //
-//   - a commit with a time of its own (OffsetCommit v2-v4) goes by that;
-//   - a group that lost its last member counts from that moment, and from the
-//     commit if that came later: a client that manages partitions itself made
-//     it, or an operator (Kafka does not look at the commit here);
-//   - a stable consumer group counts from the commit, for topics that it does
-//     not read any more;
-//   - a simple group counts from the commit;
-//   - a group in any other state keeps everything.
+//   - A commit with its own retention (OffsetCommit v2-v4) uses that.
+//   - For an empty group, retention starts when the last member left, or at the commit if that is
+//     later. Such a commit comes from an operator or a client that assigns partitions itself. Kafka
+//     ignores the commit time here.
+//   - For a stable consumer group, it starts at the commit, and only for topics that the group no
+//     longer subscribes to.
+//   - For a simple group, it starts at the commit.
+//   - A group in any other state keeps everything.
 //
-// A clock that was set ahead, maybe by mistake, ends no commit: both the time of day and the
-// time that has passed since the leadership began have to say so.
+// A clock that was set forward by mistake must not expire a commit, so both the wall clock and the
+// leadership's monotonic time must agree.
 func (c *Coordinator) expiry(g *group, nowMs int64) func(TopicPartition) bool {
 	simple := g.protocolType == ""
 	stableConsumer := g.state == Stable && g.protocolType == consumerProtocolType
@@ -48,8 +48,8 @@ func (c *Coordinator) expiry(g *group, nowMs int64) func(TopicPartition) bool {
 	}
 }
 
-// NeedsCleanup tells if [Coordinator.Cleanup] would write something for a
-// group. It may be asked at any time.
+// NeedsCleanup reports whether [Coordinator.Cleanup] would write records for a group. It may be
+// called at any time.
 func (c *Coordinator) NeedsCleanup(groupID string, nowMs int64) bool {
 	g := c.lookup(groupID, nowMs)
 	if g == nil || g.inFlight != nil {
@@ -58,14 +58,14 @@ func (c *Coordinator) NeedsCleanup(groupID string, nowMs int64) bool {
 	return len(c.useless(g, nowMs)) > 0 || c.removable(g)
 }
 
-// removable tells if only the group's record is left of it.
+// removable reports whether nothing but the group's own record is left.
 func (c *Coordinator) removable(g *group) bool {
 	return g.state == Empty && len(g.pendingJoin) == 0 && c.state.Metadata(g.id) != nil &&
 		len(c.state.Offsets(g.id)) == 0 && len(c.state.pendingOffsets(g.id)) == 0
 }
 
-// useless returns the partitions whose commits have expired or belong to topics that are
-// gone. One that an open transaction is about to commit is kept.
+// useless returns the partitions whose commits have expired or belong to deleted topics. It leaves
+// out those that an open transaction is about to commit.
 func (c *Coordinator) useless(g *group, nowMs int64) []TopicPartition {
 	expired := c.expiry(g, nowMs)
 	return slices.DeleteFunc(c.state.Offsets(g.id), func(tp TopicPartition) bool {
@@ -73,17 +73,17 @@ func (c *Coordinator) useless(g *group, nowMs int64) []TopicPartition {
 	})
 }
 
-// isOutdated tells if a committed offset belongs to a topic that is gone, also if another
-// one has its name: whoever led when that happened may not have removed it.
+// isOutdated reports whether a committed offset belongs to a deleted topic, even if the name has
+// been reused. The leader at the time of the deletion may not have removed it.
 func (c *Coordinator) isOutdated(group string, tp TopicPartition) bool {
 	o, _ := c.state.Offset(group, tp)
 	id, _, ok := c.topics.Topic(tp.Topic)
 	return c.known && (!ok || o.TopicID != noTopicID && o.TopicID != id)
 }
 
-// Cleanup removes a group's expired offsets and those of deleted topics, and the
-// group itself if it is empty and nothing else is left. It must be called in the
-// group's turn, by the leader only: followers see the tombstones (rule R5).
+// Cleanup removes a group's expired offsets and those of deleted topics, and the group itself if it
+// is empty and nothing else is left. Only the leader calls it, while the group is not Busy;
+// followers replay the tombstones (R5).
 func (c *Coordinator) Cleanup(groupID string, nowMs int64) Effects {
 	g := c.lookup(groupID, nowMs)
 	if g == nil {
@@ -93,9 +93,8 @@ func (c *Coordinator) Cleanup(groupID string, nowMs int64) Effects {
 	return c.take()
 }
 
-// RemoveTopics removes a group's offsets for topics that no longer exist. What was
-// committed for a new topic of the same name stays. It must be called in the group's
-// turn.
+// RemoveTopics removes a group's offsets for deleted topics. It keeps commits for a new topic of
+// the same name. The group must not be Busy.
 func (c *Coordinator) RemoveTopics(groupID string, topics []string, nowMs int64) Effects {
 	g := c.lookup(groupID, nowMs)
 	if g == nil {
@@ -110,7 +109,7 @@ func (c *Coordinator) RemoveTopics(groupID string, topics []string, nowMs int64)
 	return c.take()
 }
 
-// isPresent tells if a committed offset is known to belong to a topic that exists.
+// isPresent reports whether a committed offset is known to belong to an existing topic.
 func (c *Coordinator) isPresent(group string, tp TopicPartition) bool {
 	o, _ := c.state.Offset(group, tp)
 	id, _, ok := c.topics.Topic(tp.Topic)

@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fetched is the answer for one partition of an OffsetFetch.
+// fetched is the result for one partition of an OffsetFetch.
 type fetched struct {
 	offset   int64
 	epoch    int32
@@ -12,9 +12,9 @@ type fetched struct {
 	code     int16
 }
 
-// committed reads one committed offset; a partition without one answers -1
-// without an error. So does one whose offset belongs to a topic that had the same
-// name before. With stable it refuses what a transaction is about to change (KIP-447).
+// committed reads one committed offset. It returns -1 without an error if there is none, or if it
+// belongs to an earlier topic of the same name. With stable, it rejects an offset that a
+// transaction is about to change (KIP-447).
 func (c *Coordinator) committed(group string, t resolved, partition int32, stable bool) fetched {
 	tp := TopicPartition{t.name, partition}
 	if stable && c.state.Unstable(group, tp) {
@@ -30,9 +30,8 @@ func (c *Coordinator) committed(group string, t resolved, partition int32, stabl
 	return fetched{offset: o.Offset, epoch: o.LeaderEpoch, metadata: o.Metadata}
 }
 
-// offsetFetch handles OffsetFetch v1-v10. Classic groups do not look at the
-// member id and epoch of v9. The caller makes sure first that this node still
-// leads (rule R7).
+// offsetFetch handles OffsetFetch v1-v10. Classic groups ignore the member ID and epoch of v9. The
+// caller first confirms that this node still leads (R7).
 func (c *Coordinator) offsetFetch(call Call, r *kmsg.OffsetFetchRequest) {
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	resp.Version = r.Version
@@ -51,7 +50,7 @@ func (c *Coordinator) offsetFetch(call Call, r *kmsg.OffsetFetchRequest) {
 	c.reply(call.Token, resp)
 }
 
-// named returns the topic that has a name now; one that is not known has no id.
+// named returns the current topic of a name. An unknown topic has no ID.
 func (c *Coordinator) named(name string) resolved {
 	id, _, _ := c.topics.Topic(name)
 	return resolved{name: name, id: id}
@@ -92,7 +91,7 @@ func (c *Coordinator) fetchGroup(q *kmsg.OffsetFetchRequestGroup, version int16,
 	if q.Topics == nil {
 		for _, at := range c.allTopics(q.Group) {
 			t := c.named(at.name)
-			if byID && t.id == noTopicID { // deleted: it has no id to be named by
+			if byID && t.id == noTopicID { // deleted, so the response cannot name it by ID
 				continue
 			}
 			out.Topics = append(out.Topics, c.fetchTopic(q.Group, t, codeNone, at.partitions, stable))

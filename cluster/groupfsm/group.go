@@ -42,7 +42,7 @@ func (s GroupState) String() string {
 	}
 }
 
-// parked is a request that waits for its answer.
+// parked is a request that waits for its response.
 type parked struct {
 	token   uint64
 	version int16
@@ -66,7 +66,7 @@ type member struct {
 	assignment  []byte
 	join        *parked // waits for the joining phase to end
 	sync        *parked // waits for the leader's assignment
-	isNew       bool    // has not yet learned its id from a join answer
+	isNew       bool    // has not yet received its ID in a JoinGroup response
 	session     alarm
 }
 
@@ -114,19 +114,19 @@ type phaseTimers struct {
 type group struct {
 	id           string
 	state        GroupState
-	stateMs      int64  // time of day when the state began
+	stateMs      int64  // wall clock when the state began
 	protocolType string // empty: none yet, a simple group
 	generation   int32
 	protocol     string // selected; empty: none
 	leader       string
 	members      []*member
 	static       map[string]string // group.instance.id -> member id
-	pendingJoin  map[string]*alarm // ids given out and not used yet
+	pendingJoin  map[string]*alarm // member IDs issued but not used yet
 	pendingSync  map[string]struct{}
 	timers       phaseTimers
 	inFlight     *write
 	size         int64 // see Coordinator.Size
-	resized      bool  // it has to be counted anew
+	resized      bool  // size must be recomputed
 }
 
 func newGroup(id string, dayMs int64) *group {
@@ -139,8 +139,8 @@ func newGroup(id string, dayMs int64) *group {
 	}
 }
 
-// deleted lets go of what would keep an empty group: ids that nobody used and
-// a record that is still to be written.
+// deleted drops what would keep an empty group alive: unused member IDs and a pending retry of its
+// record.
 func (g *group) deleted() {
 	clear(g.pendingJoin)
 	g.timers.persist.stop()
@@ -196,8 +196,8 @@ func (g *group) add(m *member, protocolType string) {
 	delete(g.pendingJoin, m.id)
 }
 
-// drop removes a member from all of the group's tables. Its parked requests
-// are the caller's.
+// drop removes a member from all of the group's tables. The caller must respond to its parked
+// requests.
 func (g *group) drop(m *member) {
 	g.members = slices.DeleteFunc(g.members, func(o *member) bool { return o == m })
 	g.resized = true
@@ -243,8 +243,8 @@ func (g *group) electJoinedLeader() bool {
 	return false
 }
 
-// supportsProtocols tells if a member with this protocol type and these
-// protocols may join: at least one protocol is offered by every member.
+// supportsProtocols reports whether a member with this protocol type and these protocols may join:
+// at least one protocol must be offered by every member.
 func (g *group) supportsProtocols(protocolType string, ps []protocol) bool {
 	if len(g.members) == 0 || g.state == Empty {
 		return protocolType != "" && len(ps) > 0
@@ -290,9 +290,8 @@ func (g *group) selectProtocol() string {
 	return best
 }
 
-// subscribes tells if the group's members read a topic. When their metadata
-// cannot be read as consumer subscriptions the answer is yes, so that nothing
-// is deleted by mistake.
+// subscribes reports whether any member subscribes to a topic. It returns true if their metadata
+// cannot be decoded as consumer subscriptions, so that nothing is deleted by mistake.
 func (g *group) subscribes(topic string) bool {
 	if g.protocolType != consumerProtocolType {
 		return true
@@ -323,8 +322,8 @@ func (g *group) resubscribed(before, now *member) bool {
 	return !slices.Equal(slices.Compact(a.Topics), slices.Compact(b.Topics))
 }
 
-// snapshotMetadata is what the log will say about the group's generation,
-// with the given assignment per member.
+// snapshotMetadata returns the record of the group's generation, with the given assignment per
+// member.
 func (g *group) snapshotMetadata(assignment func(*member) []byte) *Metadata {
 	meta := &Metadata{
 		ProtocolType:     g.protocolType,

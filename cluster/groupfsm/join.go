@@ -74,8 +74,8 @@ func newMemberID(prefix, unique string) string {
 	return prefix + "-" + unique
 }
 
-// accepts tells if the group has room. While it rebalances the members that
-// have joined count, so that the last ones to come are the ones left out.
+// accepts reports whether the size limit admits the member. During a rebalance only members that
+// have joined count, so the last to arrive are left out.
 func (c *Coordinator) accepts(g *group, memberID string) bool {
 	m := g.member(memberID)
 	switch g.state {
@@ -130,9 +130,9 @@ func (c *Coordinator) addMember(g *group, id string, call Call, r *kmsg.JoinGrou
 	c.rebalanceFor(g, m, call.NowMs)
 }
 
-// rebalanceFor lets a rebalance follow the join of a member with a new id. If the log
-// names another id for its instance, the new one is written first: the next
-// coordinator would take the member for the older one of two and fence it.
+// rebalanceFor triggers a rebalance after a member joins with a new ID. If the log has another ID
+// for its instance, the new one is written first. Otherwise the next coordinator would take the
+// member for the older of two instances and fence it.
 func (c *Coordinator) rebalanceFor(g *group, m *member, nowMs int64) {
 	meta := c.state.Metadata(g.id).renamed(m)
 	if meta == nil {
@@ -142,7 +142,7 @@ func (c *Coordinator) rebalanceFor(g *group, m *member, nowMs int64) {
 	w := &write{
 		applied: func(nowMs int64) { c.rebalanceOrComplete(g, nowMs) },
 		failed: func(code int16, nowMs int64) {
-			c.replyJoinError(m, "", groupWriteError(code)) // it comes back and gets its place
+			c.replyJoinError(m, "", groupWriteError(code)) // the client rejoins and gets its place back
 			m.isNew = false
 			c.touch(g, m, nowMs)
 			c.rebalanceOrComplete(g, nowMs)
@@ -151,11 +151,11 @@ func (c *Coordinator) rebalanceFor(g *group, m *member, nowMs int64) {
 	c.append(g, w, groupRecord(g.id, meta))
 }
 
-// joinKnown handles a client that brings a member id.
+// joinKnown handles a client that has a member ID.
 func (c *Coordinator) joinKnown(g *group, call Call, r *kmsg.JoinGroupRequest, ps []protocol) {
 	p := parked{token: call.Token, version: r.Version}
 	if _, ok := g.pendingJoin[r.MemberID]; ok {
-		if r.InstanceID != nil { // ids given out for later are never static
+		if r.InstanceID != nil { // pending member IDs are never static
 			c.joinError(p, r.MemberID, codeUnknownMemberID)
 			return
 		}
@@ -171,9 +171,8 @@ func (c *Coordinator) joinKnown(g *group, call Call, r *kmsg.JoinGroupRequest, p
 	case g.state == PreparingRebalance:
 	case g.state == CompletingRebalance && m.matches(ps),
 		g.state == Stable && m.matches(ps) && g.leader != m.id:
-		// The member missed the answer, or has nothing new to say. A leader
-		// that joins a stable group wants a rebalance, for example because
-		// topics changed.
+		// The member missed the response, or nothing has changed. A leader that joins a stable
+		// group wants a rebalance, for example because topics changed.
 		c.touch(g, m, call.NowMs)
 		c.answerJoin(g, m, p, g.leader, g.leader == m.id, false)
 		return
@@ -185,8 +184,8 @@ func (c *Coordinator) joinKnown(g *group, call Call, r *kmsg.JoinGroupRequest, p
 	c.rebalanceOrComplete(g, call.NowMs)
 }
 
-// updateMember takes over what a member now offers and parks its request. An
-// older one of the same member is answered: its client has given it up.
+// updateMember stores the member's current protocols and parks its request. An earlier parked
+// request of that member is failed, because the client has abandoned it.
 func (c *Coordinator) updateMember(g *group, m *member, call Call, r *kmsg.JoinGroupRequest, ps []protocol) {
 	c.replyJoinError(m, m.id, codeRebalanceInProgress)
 	m.protocols, m.rebalanceMs, m.sessionMs = ps, rebalanceTimeout(r), r.SessionTimeoutMillis
@@ -222,8 +221,8 @@ func (c *Coordinator) replaceStatic(g *group, m *member, id string, call Call, r
 				c.answerJoin(g, m, p, g.leader, leads, leads)
 				return
 			}
-			// An old client that is told to lead would assign anew, so it is
-			// told that its former self leads.
+			// An old client that is named leader would compute a new assignment, so the response
+			// names its previous member ID as the leader.
 			c.answerJoin(g, m, p, oldLeader, false, false)
 		},
 		failed: func(code int16, nowMs int64) {
@@ -266,8 +265,8 @@ func (g *group) validate(memberID string, instanceID *string) (*member, int16) {
 	return m, codeNone
 }
 
-// answerJoin tells a member the current generation. leader is the id it is
-// told; withMembers adds what the leader needs to assign.
+// answerJoin sends the current generation to a member. leader is the ID to report as the leader;
+// withMembers adds what the leader needs to compute the assignment.
 func (c *Coordinator) answerJoin(g *group, m *member, p parked, leader string, withMembers, skip bool) {
 	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.Version = p.version
@@ -298,7 +297,7 @@ func (c *Coordinator) joinError(p parked, memberID string, code int16) {
 	c.reply(p.token, resp)
 }
 
-// replyJoinError answers a member's parked JoinGroup, if it has one.
+// replyJoinError fails a member's parked JoinGroup, if it has one.
 func (c *Coordinator) replyJoinError(m *member, memberID string, code int16) {
 	if m.join != nil {
 		c.joinError(*m.join, memberID, code)

@@ -32,12 +32,12 @@ func (c *Coordinator) leaveGroup(call Call, r *kmsg.LeaveGroupRequest) {
 	}
 	if !removed {
 		send()
-		if g != nil { // a member id that was never used may have held it up
+		if g != nil { // an unused member ID may have held up the rebalance
 			c.maybeCompleteJoin(g, call.NowMs, nil)
 		}
 		return
 	}
-	// Leaving is answered once it is written.
+	// The response waits until the departure is written.
 	c.afterRemoval(g, call.NowMs, func(code int16) {
 		if code != codeNone {
 			resp.ErrorCode, resp.Members = code, nil
@@ -46,8 +46,8 @@ func (c *Coordinator) leaveGroup(call Call, r *kmsg.LeaveGroupRequest) {
 	})
 }
 
-// leave takes one member out of a group, which may be nil. removed is false
-// if it was only an id given out and not used yet.
+// leave removes one member from a group, which may be nil. removed is false if the member ID was
+// issued but never used.
 func (c *Coordinator) leave(g *group, memberID string, instanceID *string) (code int16, removed bool) {
 	if g == nil {
 		return codeUnknownMemberID, false
@@ -68,17 +68,18 @@ func (c *Coordinator) leave(g *group, memberID string, instanceID *string) (code
 }
 
 const (
-	// goneSessionMs is the session of a member that is gone, in the record of its last generation.
-	// Kafka's format has no other way to tell it, and who reads the record needs no rule for it: the
-	// session ends at once, and the group rebalances.
+	// goneSessionMs is the session timeout that marks a departed member in the record of its last
+	// generation. Kafka's format has no field for that, and readers need no special case: the
+	// session expires immediately and the group rebalances.
 	goneSessionMs = 1
-	// mostToWriteAgain is the most members of a generation that is written again for each that goes:
-	// when all go, the bytes grow with the square of their number.
+	// mostToWriteAgain is the largest generation whose record is rewritten for each departure. If
+	// all members leave, the bytes written grow with the square of their number.
 	mostToWriteAgain = 200
 )
 
-// writeGone records which members of the last written generation are gone. Otherwise the next
-// coordinator would wait a whole session for them, and so would each after it that comes sooner.
+// writeGone records which members of the last written generation have left. Otherwise the next
+// coordinator would wait a whole session for them, and every failover within that time would
+// restart the wait.
 func (c *Coordinator) writeGone(g *group, done completion) {
 	logged := c.state.Metadata(g.id)
 	var next *Metadata

@@ -2,9 +2,8 @@ package groupfsm
 
 import "slices"
 
-// completion is what an operation wants answered when the rebalance that it
-// caused has been decided: at once, or after the record of an empty group has
-// been written. It may be nil.
+// completion is called when the rebalance that an operation caused has been decided: immediately,
+// or after the record of an empty group is written. It may be nil.
 type completion func(code int16)
 
 func (done completion) run(code int16) {
@@ -13,8 +12,8 @@ func (done completion) run(code int16) {
 	}
 }
 
-// lookup returns a group, also one that only the log knows of: a write whose
-// outcome was unknown may have brought it.
+// lookup returns a group, and loads it if it exists only in the log. A write with an unknown
+// outcome may have created it.
 func (c *Coordinator) lookup(id string, nowMs int64) *group {
 	g := c.groups[id]
 	if g == nil && c.state.has(id) {
@@ -28,8 +27,8 @@ func (c *Coordinator) lookup(id string, nowMs int64) *group {
 	return g
 }
 
-// rebalanceOrComplete follows a change of membership by a join: it starts a
-// rebalance or, if one is on, sees if it is complete.
+// rebalanceOrComplete runs after a join. It starts a rebalance, or completes the current one if
+// possible.
 func (c *Coordinator) rebalanceOrComplete(g *group, nowMs int64) {
 	if g.state == PreparingRebalance {
 		c.maybeCompleteJoin(g, nowMs, nil)
@@ -38,7 +37,7 @@ func (c *Coordinator) rebalanceOrComplete(g *group, nowMs int64) {
 	c.prepareRebalance(g, nowMs)
 }
 
-// afterRemoval follows the removal of members.
+// afterRemoval rebalances and records the departure after members were removed.
 func (c *Coordinator) afterRemoval(g *group, nowMs int64, done completion) {
 	then := func(code int16) {
 		if code != codeNone {
@@ -57,8 +56,8 @@ func (c *Coordinator) afterRemoval(g *group, nowMs int64, done completion) {
 	}
 }
 
-// removeMember takes a member out of the group and answers what it has
-// parked: UNKNOWN_MEMBER_ID lets a client that still lives join again.
+// removeMember removes a member and fails its parked requests with UNKNOWN_MEMBER_ID, which makes a
+// live client rejoin.
 func (c *Coordinator) removeMember(g *group, m *member) {
 	c.replyJoinError(m, "", codeUnknownMemberID)
 	c.replySyncError(m, codeUnknownMemberID)
@@ -97,8 +96,8 @@ func (c *Coordinator) armJoin(g *group, atMs int64) {
 	c.arm(&g.timers.join, atMs, Timer{Kind: TimerJoin, Group: g.id})
 }
 
-// maybeCompleteJoin ends the joining phase if all members have joined. The
-// initial rebalance ends only by its timer, more members may be on their way.
+// maybeCompleteJoin ends the joining phase if all members have joined. Only its timer ends the
+// initial rebalance, because more members may still arrive.
 func (c *Coordinator) maybeCompleteJoin(g *group, nowMs int64, done completion) {
 	if g.state == PreparingRebalance && !g.timers.initial && g.allJoined() {
 		c.completeJoin(g, nowMs, done)
@@ -107,8 +106,7 @@ func (c *Coordinator) maybeCompleteJoin(g *group, nowMs int64, done completion) 
 	done.run(codeNone)
 }
 
-// joinTimeout ends the joining phase without those who did not come, or
-// extends the initial one.
+// joinTimeout ends the joining phase without the missing members, or extends the initial one.
 func (c *Coordinator) joinTimeout(g *group, nowMs int64) {
 	if g.state != PreparingRebalance {
 		return
@@ -133,7 +131,7 @@ func (c *Coordinator) completeJoin(g *group, nowMs int64, done completion) {
 		}
 	}
 	if len(g.members) > 0 && !g.electJoinedLeader() {
-		// Only absent static members are left: wait on.
+		// Only absent static members are left, so keep waiting.
 		c.armJoin(g, nowMs+g.rebalanceTimeoutMs())
 		done.run(codeNone)
 		return
@@ -165,9 +163,8 @@ func (c *Coordinator) completeJoin(g *group, nowMs int64, done completion) {
 	done.run(codeNone)
 }
 
-// writeEmpty records that a group has no members any more. If the log
-// refuses, the group is empty all the same and the record is tried again, for
-// otherwise the next leader would bring the old members back.
+// writeEmpty records that a group has no members left. If the log rejects the record, the group is
+// still empty and the write is retried. Otherwise the next leader would restore the old members.
 func (c *Coordinator) writeEmpty(g *group, done completion) {
 	w := &write{
 		applied: func(int64) { done.run(codeNone) },
@@ -194,8 +191,8 @@ func (c *Coordinator) syncTimeout(g *group, nowMs int64) {
 	c.prepareRebalance(g, nowMs)
 }
 
-// sessionTimeout removes a member that has not been heard of, or a member id
-// that was given out and never used.
+// sessionTimeout removes a member whose session has expired, or a member ID that was issued and
+// never used.
 func (c *Coordinator) sessionTimeout(g *group, t Timer, nowMs int64) {
 	if a, ok := g.pendingJoin[t.Member]; ok {
 		if c.due(a, t, nowMs) {
@@ -209,8 +206,8 @@ func (c *Coordinator) sessionTimeout(g *group, t Timer, nowMs int64) {
 		return
 	}
 	if !m.isNew && (m.join != nil || m.sync != nil) {
-		// It waits for us; its session starts anew with the answer. The alarm
-		// stays on, should the answer never start one.
+		// The member is waiting for the coordinator, and the response will renew its session. The
+		// alarm stays on in case it does not.
 		c.touch(g, m, nowMs)
 		return
 	}

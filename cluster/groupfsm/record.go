@@ -20,8 +20,8 @@ const (
 	lowestReadableValueVersion int16 = 0
 )
 
-// expireTag is our tag for the expire timestamp in an offset's value, 8 bytes: the versions
-// with a topic id have no field for it. Kafka, which gives its tags from 0 on, passes over it.
+// expireTag is Chronik's tag for the expire timestamp in an offset's value (8 bytes). The versions
+// with a topic ID have no field for it. Kafka numbers its own tags from 0 and ignores this one.
 const expireTag = 10_000
 
 // maxStringBytes is the longest string that a record can hold: its length has 16 bits.
@@ -127,8 +127,8 @@ func metadataFromValue(v *kmsg.GroupMetadataValue) *Metadata {
 	return m
 }
 
-// own copies b, because decoders alias the caller's buffer. Empty becomes nil,
-// so that equal states are equal however they came about.
+// own copies b, because decoders alias the caller's buffer. Empty becomes nil, so that equal states
+// compare equal however they were built.
 func own(b []byte) []byte {
 	return append([]byte(nil), b...)
 }

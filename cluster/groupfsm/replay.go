@@ -11,7 +11,7 @@ import (
 // NoProducer is the producer id of records outside transactions.
 const NoProducer int64 = -1
 
-var errShortKey = errors.New("shorter than its version")
+var errShortKey = errors.New("too short to hold a version")
 
 // Replay applies one record of the partition's log. offset is the record's
 // own; producer is the batch's producer id if the batch is transactional,

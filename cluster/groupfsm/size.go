@@ -2,11 +2,11 @@ package groupfsm
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// Size returns how many bytes the members of all groups have brought along: what they offer
-// when they join is kept for as long as they are members.
+// Size returns the bytes of protocol metadata that all members hold. A member's metadata is kept
+// for as long as it is a member.
 func (c *Coordinator) Size() int64 { return c.size }
 
-// Growth returns by how many bytes a request to join makes that more, if it is taken.
+// Growth returns how much Size would grow if the request were accepted.
 func (c *Coordinator) Growth(r *kmsg.JoinGroupRequest) int64 {
 	n := int64(0)
 	for i := range r.Protocols {
@@ -32,7 +32,7 @@ func sizeOf(ps []protocol) int64 {
 	return int64(n)
 }
 
-// measure counts a group anew whose members have changed.
+// measure recomputes the size of a group whose members have changed.
 func (c *Coordinator) measure(g *group) {
 	if !g.resized {
 		return

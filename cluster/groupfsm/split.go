@@ -29,10 +29,10 @@ func GroupOf(req kmsg.Request) (groupID string, ok bool) {
 	return "", false
 }
 
-// Split cuts a request that names several groups into one request per group,
-// in order, because each group has its own coordinator and its own turn. A group that is
-// named again is left out if the whole of it is asked for: that may be a million times as
-// long as its name. Every other request is returned as it is. [Merge] joins the answers.
+// Split divides a request into one request per group, in order, because each group has its own
+// coordinator and queue. A repeated group is dropped if the request asks for all of its data, which
+// may be a million times the size of its name. Other requests are returned unchanged. [Merge]
+// combines the responses.
 func Split(req kmsg.Request) []kmsg.Request {
 	switch r := req.(type) {
 	case *kmsg.OffsetFetchRequest:
@@ -66,8 +66,8 @@ func Split(req kmsg.Request) []kmsg.Request {
 
 func wholeGroup(id *string) (string, bool) { return *id, true }
 
-// split makes a request of each group. whole returns a group's id, and if all of it is
-// asked for.
+// split builds one request per group. whole returns a group's ID and whether the request asks for
+// all of its data.
 func split[G any](groups []G, whole func(*G) (string, bool), request func(one []G) kmsg.Request) []kmsg.Request {
 	parts := make([]kmsg.Request, 0, len(groups))
 	seen := make(map[string]struct{}, len(groups))
@@ -83,9 +83,9 @@ func split[G any](groups []G, whole func(*G) (string, bool), request func(one []
 	return parts
 }
 
-// Merge joins the answers to the parts of a request, given in the parts'
-// order. It also joins ListGroups answers of several coordinators: the first
-// error wins, as Kafka's clients expect a list to be whole or retried.
+// Merge combines the responses to the parts of a request, given in order. It also combines the
+// ListGroups responses of several coordinators. The first error wins, because Kafka's clients
+// expect a list to be either complete or retried.
 func Merge(req kmsg.Request, parts []kmsg.Response) kmsg.Response {
 	switch r := req.(type) {
 	case *kmsg.OffsetFetchRequest:

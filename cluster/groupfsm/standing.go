@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// Standing is how a group that has members gets on.
+// Standing is the status of a group that has members.
 type Standing struct {
 	Group string
 	State GroupState
-	// Quiet are the committed offsets of topics that it reads and that have not
-	// been committed since the time asked for.
+	// Quiet lists the offsets of subscribed topics that have not been committed since the given
+	// time.
 	Quiet []Commit
 }
 
@@ -28,7 +28,7 @@ type Position struct {
 	Commits []Commit
 }
 
-// Positions returns how far all groups have read, by name.
+// Positions returns the positions of all groups, sorted by name.
 func (c *Coordinator) Positions() []Position {
 	out := make([]Position, 0, len(c.groups))
 	for _, id := range slices.Sorted(maps.Keys(c.groups)) {
@@ -43,8 +43,8 @@ func (c *Coordinator) Positions() []Position {
 	return out
 }
 
-// Standings returns how the groups with members get on, by name. Times are
-// milliseconds since 1970.
+// Standings returns the status of all groups with members, sorted by name. quietSinceMs is in Unix
+// milliseconds.
 func (c *Coordinator) Standings(quietSinceMs int64) []Standing {
 	var out []Standing
 	for _, id := range slices.Sorted(maps.Keys(c.groups)) {

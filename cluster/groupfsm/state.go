@@ -29,17 +29,17 @@ type Offset struct {
 	Metadata string
 	// CommitTimestampMs is when the coordinator took the commit.
 	CommitTimestampMs int64
-	// ExpireTimestampMs is when the commit expires by the client's own wish
-	// (OffsetCommit v2-v4), -1 for the broker's retention.
+	// ExpireTimestampMs is the expiry that the client requested (OffsetCommit v2-v4), or -1 for the
+	// broker's retention.
 	ExpireTimestampMs int64
 	// TopicID is the topic's id if the record carried one, else zero.
 	TopicID [16]byte
-	// RecordOffset is where in __consumer_offsets the commit stands. A
-	// transaction that commits late does not overwrite a newer commit.
+	// RecordOffset is the commit's offset in __consumer_offsets. It keeps a transaction that
+	// commits late from overwriting a newer commit.
 	RecordOffset int64
 }
 
-// Member is a group member as the log has it.
+// Member is a group member as recorded in the log.
 type Member struct {
 	// MemberID is the id the coordinator gave out.
 	MemberID string
@@ -75,8 +75,8 @@ type Metadata struct {
 	Members []Member
 }
 
-// renamed returns a copy in which a static member has its present id, or nil if
-// the instance is not there under another one.
+// renamed returns a copy in which a static member has its current ID, or nil if the instance is not
+// recorded under another ID.
 func (m *Metadata) renamed(now *member) *Metadata {
 	if m == nil || now.instanceID == nil {
 		return nil
@@ -92,12 +92,12 @@ func (m *Metadata) renamed(now *member) *Metadata {
 	if out.Leader == out.Members[i].MemberID {
 		out.Leader = now.id
 	}
-	out.Members[i].MemberID, out.Members[i].SessionTimeoutMs = now.id, now.sessionMs // it may have been gone
+	out.Members[i].MemberID, out.Members[i].SessionTimeoutMs = now.id, now.sessionMs // it may have been marked as departed
 	return &out
 }
 
-// without returns a copy in which the members that are gone have no session left, or nil if that
-// is nothing new.
+// without returns a copy that marks the departed members with goneSessionMs, or nil if nothing
+// changes.
 func (m *Metadata) without(gone func(memberID string) bool) *Metadata {
 	var out *Metadata
 	for i := range m.Members {
@@ -113,7 +113,7 @@ func (m *Metadata) without(gone func(memberID string) bool) *Metadata {
 	return out
 }
 
-// entry is all that the log says about one group.
+// entry is the logged state of one group.
 type entry struct {
 	meta    *Metadata // nil: only offsets, a simple group
 	offsets map[TopicPartition]Offset
@@ -144,15 +144,14 @@ func NewState() *State {
 // record.
 func (s *State) NextOffset() int64 { return s.next }
 
-// Advance moves the end of what was replayed to next; offsets without a
-// group record (the rest of a batch, a batch of another kind) pass this way.
+// Advance moves NextOffset forward to next, past offsets that have no group record (the rest of a
+// batch, or a batch of another kind).
 func (s *State) Advance(next int64) { s.next = max(s.next, next) }
 
 // Groups returns the ids of all groups, sorted.
 func (s *State) Groups() []string { return slices.Sorted(maps.Keys(s.groups)) }
 
-// Metadata returns a group's last written generation, or nil. The caller may
-// not change it.
+// Metadata returns a group's last written generation, or nil. The caller must not modify it.
 func (s *State) Metadata(group string) *Metadata {
 	if e := s.groups[group]; e != nil {
 		return e.meta
@@ -180,8 +179,8 @@ func (s *State) Offsets(group string) []TopicPartition {
 	return slices.SortedFunc(maps.Keys(e.offsets), TopicPartition.Compare)
 }
 
-// Unstable tells if an open transaction has written an offset of the group
-// for the partition that is neither committed nor aborted (KIP-447).
+// Unstable reports whether an open transaction has written an offset of the group for the partition
+// (KIP-447).
 func (s *State) Unstable(group string, tp TopicPartition) bool {
 	e := s.groups[group]
 	if e == nil {

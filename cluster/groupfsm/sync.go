@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// firstGeneration is what a group's first rebalance begins.
+// firstGeneration is the generation that a group's first rebalance creates.
 const firstGeneration = 1
 
 // syncGroup handles SyncGroup v0-v5. The leader's request carries everyone's
@@ -21,8 +21,8 @@ func (c *Coordinator) syncGroup(call Call, r *kmsg.SyncGroupRequest) {
 		return
 	}
 	if g == nil || r.Generation > g.generation {
-		// Another coordinator began that generation and did not finish it. Clients
-		// join again then; what the other codes say they report as a failure.
+		// Another coordinator began that generation and did not finish it. This code makes clients
+		// rejoin; they report the other codes as failures.
 		c.syncError(p, codeRebalanceInProgress)
 		return
 	}
@@ -51,7 +51,7 @@ func (c *Coordinator) syncGroup(call Call, r *kmsg.SyncGroupRequest) {
 		c.answerSync(g, m, p)
 		return
 	}
-	c.replySyncError(m, codeRebalanceInProgress) // an older try of the same member
+	c.replySyncError(m, codeRebalanceInProgress) // an earlier attempt of the same member
 	m.sync = &p
 	if g.leader == m.id {
 		c.writeAssignment(g, call.NowMs, r.GroupAssignment)
@@ -90,7 +90,7 @@ func (c *Coordinator) writeAssignment(g *group, nowMs int64, given []kmsg.SyncGr
 	c.append(g, w, groupRecord(g.id, g.snapshotMetadata(func(m *member) []byte { return assignment[m.id] })))
 }
 
-// resetAssignment forgets all assignments and answers those who wait for one.
+// resetAssignment clears all assignments and fails the parked SyncGroup requests.
 func (c *Coordinator) resetAssignment(g *group, code int16) {
 	for _, m := range g.members {
 		m.assignment = nil
@@ -114,7 +114,7 @@ func (c *Coordinator) syncError(p parked, code int16) {
 	c.reply(p.token, resp)
 }
 
-// replySyncError answers a member's parked SyncGroup, if it has one.
+// replySyncError fails a member's parked SyncGroup, if it has one.
 func (c *Coordinator) replySyncError(m *member, code int16) {
 	if m.sync != nil {
 		c.syncError(*m.sync, code)

@@ -10,16 +10,15 @@ const (
 	TimerSession TimerKind = iota
 	// TimerJoin ends the joining phase of a rebalance.
 	TimerJoin
-	// TimerSync ends the wait for SyncGroup after a rebalance (KIP-559 era
-	// Kafka removes members that never sync).
+	// TimerSync ends the wait for SyncGroup after a rebalance. As in Kafka, members that never sync
+	// are removed.
 	TimerSync
-	// TimerPersist writes an empty group again after the log refused it.
+	// TimerPersist retries an empty group's record after the log rejected it.
 	TimerPersist
 )
 
-// Timer is a deadline to watch. Hand it back to [Coordinator.Timeout] once
-// AtMs has passed, in the group's turn. Timers are values: nothing cancels
-// one, a stale one is ignored.
+// Timer is a deadline. Pass it to [Coordinator.Timeout] once AtMs has passed and the group is not
+// Busy. Timers are never canceled; a stale one is ignored.
 type Timer struct {
 	// AtMs is the deadline in milliseconds since 1970.
 	AtMs int64
@@ -31,12 +30,11 @@ type Timer struct {
 	Member string
 }
 
-// alarm is a deadline that moves often and is watched by at most one useful
-// Timer: moving it later costs nothing, the watching Timer is told to wait on
-// when it fires.
+// alarm is a deadline that moves often and has at most one live Timer. Postponing it costs nothing:
+// when the Timer fires early, a new one is emitted.
 type alarm struct {
 	atMs    int64 // 0: off
-	armedMs int64 // when the watching Timer fires, 0: none watches
+	armedMs int64 // when the live Timer fires, or 0 if there is none
 }
 
 // set moves the deadline and reports if a new Timer has to be emitted.

@@ -6,14 +6,14 @@ import (
 	"chronik/cluster/groupfsm"
 )
 
-// The internal topics. Clients add partitions of the first one by AddOffsetsToTxn only.
+// The internal topics. Clients can add partitions of the first only through AddOffsetsToTxn.
 const (
 	offsetsTopic      = "__consumer_offsets"
 	transactionsTopic = "__transaction_state"
 )
 
-// brokersVersion is the first of the versions of AddPartitionsToTxn that only brokers send.
-// They ask for producers whose records they have already, and know their own partitions.
+// brokersVersion is the first version of AddPartitionsToTxn that only brokers send. They already
+// hold the producer's records and know that the partitions exist.
 const brokersVersion = 4
 
 func (c *Coordinator) addPartitions(call Call, r *kmsg.AddPartitionsToTxnRequest) {
@@ -57,7 +57,7 @@ func appendTopic(dst []TopicPartition, topic string, partitions []int32) []Topic
 	return dst
 }
 
-// impossible returns the codes of partitions that no client can write to, or nil.
+// impossible returns an error code for each partition that no client can write to, or nil.
 func (c *Coordinator) impossible(partitions []TopicPartition) map[TopicPartition]int16 {
 	var codes map[TopicPartition]int16
 	for _, tp := range partitions {
@@ -88,8 +88,8 @@ func (c *Coordinator) addOffsets(call Call, r *kmsg.AddOffsetsToTxnRequest) {
 	c.add(call, r, r.TransactionalID, Producer{ID: r.ProducerID, Epoch: r.ProducerEpoch}, []TopicPartition{tp}, oldClient)
 }
 
-// add makes partitions part of the producer's transaction. That it is ending is said before
-// the producer is looked at, who may know its next id before the record says so.
+// add adds partitions to the producer's transaction. It checks for an ending transaction before it
+// checks the producer, which may know its next ID before the record shows it.
 func (c *Coordinator) add(call Call, r kmsg.Request, id string, p Producer, partitions []TopicPartition, clientVersion int16) {
 	t := c.present(id, call.NowMs)
 	switch {
@@ -111,7 +111,7 @@ func (c *Coordinator) add(call Call, r kmsg.Request, id string, p Producer, part
 	}
 }
 
-// verify tells a partition's leader which partitions are part of the producer's transaction.
+// verify reports to a partition leader which partitions are part of the producer's transaction.
 func (c *Coordinator) verify(call Call, r *kmsg.AddPartitionsToTxnRequest, id string, p Producer) {
 	t := c.state.txns[id]
 	switch {

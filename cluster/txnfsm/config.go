@@ -11,18 +11,18 @@ type Config struct {
 	// MaxTimeout is transaction.max.timeout.ms: how long a producer may let its transactions
 	// stay open. Default 15 min.
 	MaxTimeout time.Duration
-	// IDExpiration is transactional.id.expiration.ms: how long an id is kept that nobody uses.
-	// Default 7 days.
+	// IDExpiration is transactional.id.expiration.ms: how long an unused ID is kept. Default 7
+	// days.
 	IDExpiration time.Duration
 	// CleanupInterval is transaction.remove.expired.transaction.cleanup.interval.ms: how often
 	// the caller looks for such ids. Default 1 h.
 	CleanupInterval time.Duration
-	// MarkerPatience is how long requests are held back while the markers of the transaction
-	// before are written, see [Coordinator.Busy]. Default 100 ms, the longest pause that
-	// clients make; negative means none.
+	// MarkerPatience is how long requests are held back while the previous transaction's markers
+	// are written; see [Coordinator.Busy]. Default 100 ms, the longest backoff of clients. Negative
+	// means no wait.
 	MarkerPatience time.Duration
-	// Retry is how long to wait before what has not succeeded is tried again: markers that
-	// nobody has acknowledged, and records that the log has refused. Default 1 s.
+	// Retry is the pause before unacknowledged markers and rejected records are retried. Default 1
+	// s.
 	Retry time.Duration
 }
 

@@ -8,34 +8,33 @@ import (
 	"chronik/cluster/groupfsm"
 )
 
-// Topics is the cluster's topics as the coordinator needs to see them. Implementations
-// answer from an immutable image, at least as new as what partition leaders go by, and do
-// not block.
+// Topics looks up the cluster's topics. Implementations do not block. They use an immutable
+// metadata image that is at least as recent as that of the partition leaders.
 type Topics interface {
 	// Topic returns a topic's id and number of partitions.
 	Topic(name string) (id [16]byte, partitions int32, ok bool)
 }
 
-// Call is what a request brings besides its body.
+// Call is the context of a request.
 type Call struct {
-	// Token names the request in the [Reply] that answers it.
+	// Token identifies the request in its [Reply].
 	Token uint64
 	// NowMs is the time in milliseconds since 1970.
 	NowMs int64
 }
 
-// Reply answers one request. Each token is answered exactly once.
+// Reply is the response to one request. Each token gets exactly one.
 type Reply = groupfsm.Reply
 
 // Markers ends a transaction in some of its partitions.
 type Markers struct {
-	// ID and Ordinal name the transaction's end, for [Coordinator.Marked]. The ordinal
-	// belongs into the markers (rule R22).
+	// ID and Ordinal identify the transaction's end for [Coordinator.Marked]. The markers must
+	// carry the ordinal (R22).
 	ID      string
 	Ordinal uint64
-	// Producer is whom the markers name.
+	// Producer is the producer that the markers name.
 	Producer Producer
-	// CoordinatorEpoch is that of the leadership.
+	// CoordinatorEpoch is the coordinator's leader epoch.
 	CoordinatorEpoch int32
 	// Commit is the outcome; false aborts.
 	Commit bool
@@ -45,8 +44,8 @@ type Markers struct {
 
 // Effects is what the caller must do for a decision.
 type Effects struct {
-	// Replies may be sent at once, or if Confirm is set, when the log has confirmed that the
-	// node leads, asked after this decision (rule R7): no record proves them.
+	// Replies may be sent immediately, unless Confirm is set. In that case no record backs them,
+	// and they must wait for a leadership confirmation requested after this decision (R7).
 	Replies []Reply
 	Confirm bool
 	// Timers are new deadlines to watch.
@@ -56,27 +55,28 @@ type Effects struct {
 	Records []Record
 	// ID is the transactional id that Records belong to.
 	ID string
-	// Markers must be written to their partitions, each until it is acknowledged to Marked.
+	// Markers must be written to their partitions, and each acknowledged through Marked.
 	Markers []Markers
-	// Ended says how a transaction of ID has just ended, for those who count.
+	// Ended reports how a transaction of ID has just ended, for metrics.
 	Ended End
-	// NeedsProducerID says that nothing was decided, for want of a producer id: call Grant,
-	// and then the same method with the same arguments again.
+	// NeedsProducerID reports that nothing was decided because a producer ID is needed. Call Grant,
+	// then repeat the call with the same arguments.
 	NeedsProducerID bool
 }
 
 // End is how an open transaction ended.
 type End uint8
 
-// The ways to end. The zero value is none.
+// The ways in which a transaction ends. The zero value means that none has ended.
 const (
 	EndCommit  End = iota + 1 // by its producer
-	EndAbort                  // likewise
-	EndFence                  // another producer took the id over, or an admin did
-	EndTimeout                // nobody ended it in time
+	EndAbort                  // by its producer
+	EndFence                  // by another producer or an admin taking over the ID
+	EndTimeout                // by the coordinator, after the transaction timeout
 )
 
-// endBy returns how a change ends a transaction that a request makes, nil for none.
+// endBy returns how request r ends the open transaction t, or 0 if it does not. A nil request is a
+// timeout.
 func endBy(t *Transaction, r kmsg.Request) End {
 	if t == nil || t.State != ongoing {
 		return 0
@@ -95,30 +95,30 @@ func endBy(t *Transaction, r kmsg.Request) End {
 	return 0
 }
 
-// write is an append in flight and the answer that waits for it.
+// write is an append in flight and the response that waits for it.
 type write struct {
 	ends    End
 	token   uint64
-	request kmsg.Request // nil: nobody waits
+	request kmsg.Request // nil if no request waits
 	answer  kmsg.Response
 }
 
-// marking is the end of a transaction that is being carried out.
+// marking tracks the markers of a decided transaction.
 type marking struct {
 	ordinal uint64
 	left    []TopicPartition // without an acknowledged marker
-	holds   bool             // requests wait for it
-	untilMs int64            // how long they do
-	againMs int64            // when to try again what is left
+	holds   bool             // whether requests are held back
+	untilMs int64            // when they stop being held back
+	againMs int64            // when to retry the remaining work
 }
 
-// active is what the coordinator remembers of an id beyond its record. Ids that rest have none.
+// active is the leader's in-memory state of an ID. Idle IDs have none.
 type active struct {
 	inFlight *write
 	marking  *marking
-	sinceMs  int64             // when the open transaction began, by the time of calls
-	armed    [timerKinds]int64 // when the Timer fires that watches, 0: none
-	goesOn   bool              // an old client was refused the begin of its next transaction
+	sinceMs  int64             // when the open transaction began, in Call.NowMs time
+	armed    [timerKinds]int64 // deadline of the pending Timer of each kind, or 0
+	goesOn   bool              // an old client's attempt to begin its next transaction was rejected
 }
 
 // Coordinator decides for the transactional ids of one partition while its node leads the
@@ -131,19 +131,19 @@ type Coordinator struct {
 	active map[string]*active
 	ids    []int64 // granted and not used
 	out    Effects
-	day    int64 // how far the time of day is ahead, see SetAhead
-	ahead  int64 // how far that of records is
+	day    int64 // how far the wall clock is ahead; see SetAhead
+	ahead  int64 // how far record timestamps are ahead
 }
 
-// NewCoordinator builds the coordinator at the start of a leadership, when state holds the
-// whole log. epoch is the leadership's, nowMs the time of day. cfg must have its defaults. The
-// effects carry on what the log has decided and what is open.
+// NewCoordinator builds the coordinator at the start of a leadership, when state holds the whole
+// log. epoch is the leader epoch and nowMs the wall clock. cfg must have its defaults. The effects
+// resume decided and open transactions.
 func NewCoordinator(cfg Config, epoch int32, state *State, topics Topics, nowMs int64) (*Coordinator, Effects) {
 	c := &Coordinator{cfg: cfg, epoch: epoch, state: state, topics: topics, active: map[string]*active{}}
 	for _, id := range state.IDs() {
 		if t := state.Transaction(id); !t.resting() {
 			a := c.activate(id)
-			if t.State == ongoing { // whatever the clocks say, it has between none and all of its time left
+			if t.State == ongoing { // despite clock skew, the time left is between 0 and the full timeout
 				a.sinceMs = nowMs - min(max(nowMs-t.StartMs, 0), int64(t.TimeoutMs))
 			}
 			c.follow(id, a, nowMs, 0)
@@ -155,20 +155,20 @@ func NewCoordinator(cfg Config, epoch int32, state *State, topics Topics, nowMs 
 // Configure changes the settings. cfg must have its defaults.
 func (c *Coordinator) Configure(cfg Config) { c.cfg = cfg }
 
-// SetAhead tells by how many milliseconds the time of day, and the time by which the log is
-// stamped, are ahead of the time that calls name from now on. That runs on evenly, for the
-// timeouts of transactions; what the log says has to mean the same to the next leader. The
-// stamps may be later than the time of day, but nothing expires by them.
+// SetAhead sets how many milliseconds the wall clock (day) and record timestamps (stamp) are ahead
+// of Call.NowMs. NowMs is monotonic, for transaction timeouts, while times in the log must mean the
+// same to the next leader. Timestamps may be later than the wall clock, but nothing expires by
+// them.
 func (c *Coordinator) SetAhead(day, stamp int64) { c.day, c.ahead = day, stamp }
 
-// stampMs returns the time to write down for the time of a call.
+// stampMs converts the time of a call to a record timestamp.
 func (c *Coordinator) stampMs(nowMs int64) int64 { return nowMs + c.ahead }
 
-// Grant gives the coordinator a producer id that nobody has had and nobody else gets.
+// Grant gives the coordinator an unused producer ID for its exclusive use.
 func (c *Coordinator) Grant(producerID int64) { c.ids = append(c.ids, producerID) }
 
-// producerID takes a granted id. If there is none, the caller of the package has to bring
-// one, and what is being decided must leave no trace.
+// producerID takes a granted ID. If there is none, it sets NeedsProducerID, and the current
+// decision must have no side effects.
 func (c *Coordinator) producerID() (int64, bool) {
 	n := len(c.ids)
 	if n == 0 {
@@ -180,7 +180,7 @@ func (c *Coordinator) producerID() (int64, bool) {
 	return id, true
 }
 
-// nextID takes an id for the time after p, if p has no epochs left.
+// nextID takes a producer ID to succeed p, if p has no epochs left.
 func (c *Coordinator) nextID(p Producer) (int64, bool) {
 	if !p.exhausted() {
 		return NoProducer, true
@@ -188,17 +188,16 @@ func (c *Coordinator) nextID(p Producer) (int64, bool) {
 	return c.producerID()
 }
 
-// Busy tells if an id has an append in flight, or if the markers of its last transaction are
-// just being written. Then what [Turn] gives a turn must wait: until a call of Applied,
-// Failed, Marked or Timeout after which the id is not busy any more. The wait for
-// markers is bounded by Config.MarkerPatience.
+// Busy reports whether an ID has an append in flight or is waiting for the markers of its last
+// transaction. Requests for which [Turn] returns true must then wait, until a call of Applied,
+// Failed, Marked or Timeout leaves the ID idle. Config.MarkerPatience limits the wait for markers.
 func (c *Coordinator) Busy(id string) bool {
 	a := c.active[id]
 	return a != nil && (a.inFlight != nil || a.marking != nil && a.marking.holds)
 }
 
-// Decide handles one request. It may be called for a Busy id only if [Turn] says that the
-// request needs no turn. The request must stay as it is until it is answered.
+// Decide handles one request. For a Busy ID it may be called only if [Turn] returns false. The
+// request must not be modified until it has a response.
 func (c *Coordinator) Decide(call Call, req kmsg.Request) Effects {
 	switch r := req.(type) {
 	case *kmsg.InitProducerIDRequest:
@@ -220,7 +219,7 @@ func (c *Coordinator) Decide(call Call, req kmsg.Request) Effects {
 	return c.take()
 }
 
-// Applied tells that the append in flight for an id has been replayed into the State.
+// Applied reports that the append in flight for an ID has been replayed into the State.
 func (c *Coordinator) Applied(id string, nowMs int64) Effects {
 	if a, w := c.takeWrite(id); w != nil {
 		if c.out.Ended = w.ends; w.request != nil {
@@ -231,8 +230,8 @@ func (c *Coordinator) Applied(id string, nowMs int64) Effects {
 	return c.take()
 }
 
-// Failed tells that the append in flight for an id was refused and never will apply. code is
-// what the client is told.
+// Failed reports that the append in flight for an ID was rejected and will never apply. code is
+// returned to the client.
 func (c *Coordinator) Failed(id string, code int16, nowMs int64) Effects {
 	if a, w := c.takeWrite(id); w != nil {
 		if w.request != nil {
@@ -253,9 +252,9 @@ func (c *Coordinator) takeWrite(id string) (*active, *write) {
 	return a, w
 }
 
-// Marked tells that partitions have the marker of a transaction's end, or do not need it any
-// more, because they are deleted or have seen a higher epoch. It may be told twice, and late.
-// What waits for the id has its turn now, and then [Coordinator.Finish] must be called.
+// Marked reports that partitions have a transaction's marker, or no longer need it because they are
+// deleted or have seen a higher epoch. Repeated and late calls are harmless. Afterwards the caller
+// runs the requests that wait for the ID, and then must call [Coordinator.Finish].
 func (c *Coordinator) Marked(id string, ordinal uint64, partitions []TopicPartition) Effects {
 	a := c.active[id]
 	if a == nil || a.marking == nil || a.marking.ordinal != ordinal {
@@ -270,8 +269,8 @@ func (c *Coordinator) Marked(id string, ordinal uint64, partitions []TopicPartit
 	return c.take()
 }
 
-// Finish writes down that a transaction has ended in all its partitions. It does nothing if
-// some lack their markers, or if the next transaction has begun: its record says the same.
+// Finish records that a transaction has ended in all its partitions. It does nothing if markers are
+// missing, or if the next transaction has begun, whose record implies the same.
 func (c *Coordinator) Finish(id string, nowMs int64) Effects {
 	if a := c.active[id]; a != nil && a.marking != nil && len(a.marking.left) == 0 {
 		c.complete(id, a, nowMs)
@@ -279,7 +278,7 @@ func (c *Coordinator) Finish(id string, nowMs int64) Effects {
 	return c.take()
 }
 
-// present returns what an id's next record follows on: the last one, or the one that
+// present returns the state that an ID's next record builds on: the last record, or the one that
 // Finish would write.
 func (c *Coordinator) present(id string, nowMs int64) *Transaction {
 	t, a := c.state.txns[id], c.active[id]
@@ -289,15 +288,15 @@ func (c *Coordinator) present(id string, nowMs int64) *Transaction {
 	return t
 }
 
-// complete writes down that a transaction has ended in all its partitions.
+// complete records that a transaction has ended in all its partitions.
 func (c *Coordinator) complete(id string, a *active, nowMs int64) {
 	if a.inFlight == nil {
 		c.append(id, &write{}, record(id, c.state.txns[id].completed(c.stampMs(nowMs))))
 	}
 }
 
-// follow does what the record of an id asks for, after the record or the leader is new, or
-// one was refused: then only after a pause.
+// follow starts the work that an ID's record calls for. It runs after a new record, on a new leader
+// and after a rejected append; in the last case pauseMs delays the retry.
 func (c *Coordinator) follow(id string, a *active, nowMs, pauseMs int64) {
 	t := c.state.txns[id]
 	switch {
@@ -305,7 +304,7 @@ func (c *Coordinator) follow(id string, a *active, nowMs, pauseMs int64) {
 		a.marking, a.sinceMs = nil, 0
 		a.goesOn = a.goesOn && t != nil && t.State != empty
 	case t.State == ongoing:
-		if a.marking != nil { // it follows on a transaction whose end was not written down
+		if a.marking != nil { // the previous transaction's completion had no record of its own
 			a.marking, a.sinceMs = nil, 0
 		}
 		a.goesOn = false
@@ -324,7 +323,7 @@ func (c *Coordinator) follow(id string, a *active, nowMs, pauseMs int64) {
 	c.forgetIfIdle(id, a)
 }
 
-// mark asks for the markers that are missing.
+// mark requests the missing markers.
 func (c *Coordinator) mark(id string, a *active) {
 	t := c.state.txns[id]
 	c.out.Markers = append(c.out.Markers, Markers{
@@ -342,8 +341,8 @@ func (c *Coordinator) activate(id string) *active {
 	return a
 }
 
-// forgetIfIdle drops what is remembered of an id that rests. As long as a Timer watches it is
-// kept, or each transaction would need a new one.
+// forgetIfIdle drops the in-memory state of an idle ID. It keeps that state while a Timer is
+// pending, so that the next transaction can reuse the Timer.
 func (c *Coordinator) forgetIfIdle(id string, a *active) {
 	if a.inFlight == nil && a.marking == nil && a.sinceMs == 0 && a.armed == [timerKinds]int64{} {
 		delete(c.active, id)
@@ -360,19 +359,19 @@ func (c *Coordinator) reply(token uint64, resp kmsg.Response) {
 	c.out.Replies = append(c.out.Replies, Reply{Token: token, Response: resp})
 }
 
-// refuse answers a request with an error, or with success if the answer has nothing else.
+// refuse responds with only an error code, which may be 0 for success.
 func (c *Coordinator) refuse(call Call, req kmsg.Request, code int16) {
 	c.reply(call.Token, ErrorResponse(req, code))
 }
 
-// append asks for a record to be written; the id is busy until then.
+// append requests a write. The ID is busy until its outcome is known.
 func (c *Coordinator) append(id string, w *write, r Record) {
 	w.ends = endBy(c.state.txns[id], w.request)
 	c.out.Records, c.out.ID = append(c.out.Records, r), id
 	c.activate(id).inFlight = w
 }
 
-// change writes what a request makes of an id, and answers when it has applied.
+// change writes an ID's next state and responds once it has applied.
 func (c *Coordinator) change(call Call, id string, req kmsg.Request, next *Transaction, answer kmsg.Response) {
 	w := &write{token: call.Token, request: req, answer: answer}
 	c.append(id, w, record(id, next))

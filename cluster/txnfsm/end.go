@@ -2,8 +2,8 @@ package txnfsm
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// endTxn decides the outcome of a transaction. The answer is given when that is in the log;
-// the markers follow.
+// endTxn decides the outcome of a transaction and responds once that is in the log. The markers
+// follow.
 func (c *Coordinator) endTxn(call Call, r *kmsg.EndTxnRequest) {
 	t := c.present(r.TransactionalID, call.NowMs)
 	switch {
@@ -18,8 +18,8 @@ func (c *Coordinator) endTxn(call Call, r *kmsg.EndTxnRequest) {
 	}
 }
 
-// endOld serves clients that keep their epoch. Since they do, a repeated request cannot be
-// told from one for a transaction that nothing was added to.
+// endOld serves clients that keep their epoch. For them, a retry cannot be distinguished from a
+// request to end an empty transaction.
 func (c *Coordinator) endOld(call Call, r *kmsg.EndTxnRequest, t *Transaction, p Producer) {
 	switch {
 	case t.Producer.ID != p.ID:
@@ -33,16 +33,16 @@ func (c *Coordinator) endOld(call Call, r *kmsg.EndTxnRequest, t *Transaction, p
 	case t.State == completed(r.Commit):
 		c.refuse(call, r, codeNone)
 	case !r.Commit && c.active[r.TransactionalID] != nil && c.active[r.TransactionalID].goesOn:
-		// It aborts the next transaction, to which nothing could be added yet. librdkafka would
-		// take an error for the end of its producer.
+		// The client aborts its next transaction, to which nothing could be added yet. librdkafka
+		// would treat an error as fatal.
 		c.refuse(call, r, codeNone)
 	default:
 		c.refuse(call, r, codeInvalidTxnState)
 	}
 }
 
-// endNew serves clients whose epoch rises with each transaction (KIP-890). They cannot know if
-// a failed write has begun one, so they may always abort.
+// endNew serves clients whose epoch increases with each transaction (KIP-890). They cannot know
+// whether a failed write has begun a transaction, so they may always abort.
 func (c *Coordinator) endNew(call Call, r *kmsg.EndTxnRequest, t *Transaction, p Producer) {
 	again := t.was(p)
 	switch {

@@ -2,7 +2,7 @@ package txnfsm
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// Kafka's error codes, as far as transactions use them.
+// The Kafka error codes that transactions use.
 const (
 	codeNone                      int16 = 0
 	codeUnknownTopicOrPartition   int16 = 3
@@ -22,8 +22,7 @@ const (
 	codeInvalidRegularExpression  int16 = 128
 )
 
-// expected returns what the clients of an API's version are told in place of a code that is
-// newer than they are.
+// expected replaces an error code that is newer than the request's version with its predecessor.
 func expected(req kmsg.Request, code int16) int16 {
 	since := int16(0)
 	switch req.(type) {
@@ -38,10 +37,10 @@ func expected(req kmsg.Request, code int16) int16 {
 	return code
 }
 
-// ErrorResponse answers a whole request with one Kafka error code, in the place where that
-// API and version carries it. For a request of another kind it returns nil, since an empty
-// response reports success. Code 0 is allowed where the response has only codes. A code that is
-// newer than the version becomes the older one.
+// ErrorResponse fails a whole request with one Kafka error code, in the field where that API and
+// version carries it. It returns nil for other APIs, because an empty response would report
+// success. Code 0 is allowed where the response has only codes. A code that is newer than the
+// version is replaced with its predecessor.
 func ErrorResponse(req kmsg.Request, code int16) kmsg.Response {
 	code = expected(req, code)
 	switch r := req.(type) {
@@ -80,8 +79,8 @@ func describeError(id string, code int16) kmsg.DescribeTransactionsResponseTrans
 	return s
 }
 
-// addPartitionsResponse gives each partition of a request its code: brokers' requests, from v4
-// on, hold several transactions, others one.
+// addPartitionsResponse sets a code for each partition of a request. Requests from brokers (v4 and
+// later) can hold several transactions; others hold one.
 func addPartitionsResponse(r *kmsg.AddPartitionsToTxnRequest, code func(TopicPartition) int16) *kmsg.AddPartitionsToTxnResponse {
 	resp := r.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	for i := range r.Topics {

@@ -1,20 +1,19 @@
 package txnfsm
 
-// NeedsCleanup tells if [Coordinator.Cleanup] would write something for an id. It may be
-// asked at any time.
+// NeedsCleanup reports whether [Coordinator.Cleanup] would write a record for an ID. It may be
+// called at any time.
 func (c *Coordinator) NeedsCleanup(id string, nowMs int64) bool {
 	t, a := c.state.txns[id], c.active[id]
 	if t == nil || !t.resting() || a != nil && a.inFlight != nil {
 		return false
 	}
-	// A clock that was set ahead, maybe by mistake, ends no id: both the time of day and the
-	// time that has passed since the leadership began have to say so.
+	// A clock that was set forward by mistake must not expire an ID, so both the wall clock and the
+	// leadership's monotonic time must agree.
 	return min(nowMs, nowMs+c.day)-t.UpdateMs >= c.cfg.IDExpiration.Milliseconds()
 }
 
-// Cleanup removes an id that nobody has used for long. It must be called in the id's turn, by
-// the leader only: followers see the tombstone (rule R5). A producer that comes back after
-// that is told INVALID_PRODUCER_ID_MAPPING.
+// Cleanup removes an expired ID. Only the leader calls it, while the ID is not Busy; followers
+// replay the tombstone (R5). A producer that returns later gets INVALID_PRODUCER_ID_MAPPING.
 func (c *Coordinator) Cleanup(id string, nowMs int64) Effects {
 	if c.NeedsCleanup(id, nowMs) {
 		c.append(id, &write{}, tombstone(id))

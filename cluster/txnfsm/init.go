@@ -6,12 +6,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// isID tells if a transactional id can be written down.
+// isID reports whether a transactional ID is non-empty and fits in a record.
 func isID(id string) bool { return id != "" && len(id) <= math.MaxInt16 }
 
-// initProducerID gives a transactional id to a producer, which fences all earlier ones and
-// aborts what they have open; so do admins who end a transaction by force. A producer that
-// names itself goes on after an error (KIP-360).
+// initProducerID assigns a transactional ID to a producer. This fences all earlier producers and
+// aborts their open transaction, which is also how admins force a transaction to end. A producer
+// that sends its current ID and epoch is recovering from an error (KIP-360).
 func (c *Coordinator) initProducerID(call Call, r *kmsg.InitProducerIDRequest) {
 	named := nobody
 	if r.Version >= 3 {
@@ -52,7 +52,7 @@ func (c *Coordinator) takeOver(call Call, r *kmsg.InitProducerIDRequest, id stri
 	case named != nobody && named != t.Producer:
 		c.refuse(call, r, codeProducerFenced)
 	case t.State == ongoing:
-		// The client asks again, and gets the id when the transaction has ended.
+		// The client retries and gets the ID once the transaction has ended.
 		if next, ok := c.nextID(t.Producer); ok {
 			c.change(call, id, r, t.endedAndFenced(false, named, next, stampMs), ErrorResponse(r, codeConcurrentTransactions))
 		}

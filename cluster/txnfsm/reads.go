@@ -16,8 +16,8 @@ func (c *Coordinator) describe(call Call, r *kmsg.DescribeTransactionsRequest) {
 	c.reply(call.Token, resp)
 }
 
-// describeOne names the partitions without an acknowledged marker once the transaction is
-// ending: those are what keeps it.
+// describeOne describes one ID. For an ending transaction it lists only the partitions whose marker
+// is not acknowledged, because those hold it up.
 func (c *Coordinator) describeOne(id string) kmsg.DescribeTransactionsResponseTransactionState {
 	t := c.state.txns[id]
 	switch {
@@ -63,15 +63,14 @@ func (c *Coordinator) list(call Call, r *kmsg.ListTransactionsRequest) {
 	c.reply(call.Token, resp)
 }
 
-// filter returns what tells if a request wants to see an id, and the names of states that
-// there are none of.
+// filter returns the request's predicate for IDs, and the state names in it that do not exist.
 func (c *Coordinator) filter(call Call, r *kmsg.ListTransactionsRequest) (selects func(string, *Transaction) bool, unknown []string, err error) {
 	var pattern *regexp.Regexp
 	if r.Version >= 2 && r.TransactionalIDPattern != nil && *r.TransactionalIDPattern != "" {
 		if pattern, err = regexp.Compile(*r.TransactionalIDPattern); err != nil {
 			return nil, nil, err
 		}
-		pattern.Longest() // so that it finds the whole of an id if it can
+		pattern.Longest() // so that it matches the whole ID if it can
 	}
 	states, producers := set(r.StateFilters), set(r.ProducerIDFilters)
 	for _, name := range slices.Sorted(maps.Keys(states)) {
@@ -100,8 +99,8 @@ func set[T comparable](values []T) map[T]bool {
 	return s
 }
 
-// matchesWhole tells if a pattern that prefers long matches matches all of an id, as Kafka
-// demands. Its patterns have the same syntax (RE2).
+// matchesWhole reports whether a leftmost-longest pattern matches the whole ID, as Kafka requires.
+// Kafka uses the same syntax (RE2).
 func matchesWhole(pattern *regexp.Regexp, id string) bool {
 	at := pattern.FindStringIndex(id)
 	return at != nil && at[0] == 0 && at[1] == len(id)

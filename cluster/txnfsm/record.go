@@ -12,13 +12,13 @@ import (
 
 const (
 	keyVersion          int16 = 0
-	highestValueVersion int16 = 1 // with tags, which all that Kafka 4 writes has
+	highestValueVersion int16 = 1 // has tagged fields, like everything that Kafka 4 writes
 	noTimestamp         int64 = -1
 )
 
-// lastEpochTag is our tag for the epoch of Transaction.Last, 2 bytes. Kafka keeps that in
-// memory only, and so takes the repeated request of a producer for one of a stranger after a
-// failover. It gives its own tags from 0 on and passes over this one.
+// lastEpochTag is Chronik's tag for the epoch of Transaction.Last (2 bytes). Kafka keeps that epoch
+// only in memory, so after a failover it does not recognize a producer's retry. Kafka numbers its
+// own tags from 0 and ignores this one.
 const lastEpochTag = 10_000
 
 func key(id string) []byte {
@@ -54,7 +54,7 @@ func record(id string, t *Transaction) Record {
 	return Record{Key: key(id), Value: v.AppendTo(nil)}
 }
 
-var errShort = errors.New("shorter than its version")
+var errShort = errors.New("too short to hold a version")
 
 func readValue(value []byte) (*Transaction, error) {
 	if len(value) < 2 {
@@ -68,10 +68,10 @@ func readValue(value []byte) (*Transaction, error) {
 		return nil, err
 	}
 	if v.State < empty || v.State > completeAbort {
-		return nil, fmt.Errorf("state %d", v.State)
+		return nil, fmt.Errorf("unknown transaction state %d", v.State)
 	}
 	if v.ProducerID < 0 || v.ProducerEpoch < 0 {
-		return nil, fmt.Errorf("producer id %d with epoch %d", v.ProducerID, v.ProducerEpoch)
+		return nil, fmt.Errorf("invalid producer ID %d or epoch %d", v.ProducerID, v.ProducerEpoch)
 	}
 	t := &Transaction{
 		State: v.State, Producer: Producer{ID: v.ProducerID, Epoch: v.ProducerEpoch},

@@ -2,9 +2,8 @@ package txnfsm
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// Turn returns the transactional id in whose turn a request has to be decided, and false for
-// those that need none: they only read. A request that names several ids must be split
-// first, see [Split].
+// Turn returns the transactional ID in whose queue a request must wait, or false for a read-only
+// request. A request that names several IDs must be split first; see [Split].
 func Turn(req kmsg.Request) (id string, ok bool) {
 	switch r := req.(type) {
 	case *kmsg.InitProducerIDRequest:
@@ -42,10 +41,9 @@ func IDOf(req kmsg.Request) (id string, ok bool) {
 	return Turn(req)
 }
 
-// Split cuts a request that names several transactional ids into one request per id, in
-// order, because each id has its own coordinator and its own turn. An id that is to be
-// described again is left out. Every other request is returned as it is. [Merge] joins the
-// answers.
+// Split divides a request into one request per transactional ID, in order, because each ID has its
+// own coordinator and queue. It drops duplicate IDs from DescribeTransactions. Other requests are
+// returned unchanged. [Merge] combines the responses.
 func Split(req kmsg.Request) []kmsg.Request {
 	switch r := req.(type) {
 	case *kmsg.AddPartitionsToTxnRequest:
@@ -78,9 +76,9 @@ func Split(req kmsg.Request) []kmsg.Request {
 	return []kmsg.Request{req}
 }
 
-// Merge joins the answers to the parts of a request, given in the parts' order. It also joins
-// ListTransactions answers of several coordinators: the first error wins, so that a list is
-// whole or asked for again.
+// Merge combines the responses to the parts of a request, given in order. It also combines the
+// ListTransactions responses of several coordinators. The first error wins, so that a list is
+// either complete or retried.
 func Merge(req kmsg.Request, parts []kmsg.Response) kmsg.Response {
 	switch r := req.(type) {
 	case *kmsg.AddPartitionsToTxnRequest:
@@ -110,7 +108,7 @@ func Merge(req kmsg.Request, parts []kmsg.Response) kmsg.Response {
 				if out.ErrorCode == codeNone {
 					out.ErrorCode = p.ErrorCode
 				}
-				if len(out.UnknownStateFilters) == 0 { // all find the same
+				if len(out.UnknownStateFilters) == 0 { // the same in every part
 					out.UnknownStateFilters = p.UnknownStateFilters
 				}
 			}

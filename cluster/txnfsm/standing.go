@@ -5,17 +5,17 @@ import (
 	"slices"
 )
 
-// Standing is how the transactions of one partition's coordinator get on.
+// Standing is the status of the transactions of one coordinator.
 type Standing struct {
-	// Open is how many are open or still have to end somewhere.
+	// Open counts transactions that are open or still ending.
 	Open int
 	// SinceMs is when the oldest of them began, in milliseconds since 1970; 0 if there is none.
 	SinceMs int64
-	// Stuck are those that were decided long ago, by id.
+	// Stuck lists the transactions whose markers are overdue, sorted by ID.
 	Stuck []Stuck
 }
 
-// Stuck is a transaction that is decided, and some partitions do not take its marker.
+// Stuck is a decided transaction whose marker some partitions have not accepted.
 type Stuck struct {
 	// ID is the transactional id.
 	ID string
@@ -27,8 +27,8 @@ type Stuck struct {
 	Partitions []TopicPartition
 }
 
-// Standing looks at all transactions that are under way. Stuck are those whose markers have
-// been asked for since a time before longMs.
+// Standing returns the status of all unfinished transactions. One is stuck if its markers were
+// first requested before longMs.
 func (c *Coordinator) Standing(longMs int64) Standing {
 	var s Standing
 	for _, id := range slices.Sorted(maps.Keys(c.active)) {

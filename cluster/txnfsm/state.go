@@ -10,7 +10,7 @@ import (
 	"chronik/cluster/groupfsm"
 )
 
-// The states of a transactional id that the log knows.
+// The states of a transactional ID that appear in the log.
 const (
 	empty          = kmsg.TransactionStateEmpty
 	ongoing        = kmsg.TransactionStateOngoing
@@ -34,34 +34,34 @@ const (
 	newClient int16 = 2
 )
 
-// What partitions and records are is the same for groups.
+// Types shared with the group coordinator.
 type (
 	// TopicPartition names one partition of a topic.
 	TopicPartition = groupfsm.TopicPartition
 	// Record is one record for the __transaction_state partition.
 	Record = groupfsm.Record
-	// RecordError says that a record's key or value could not be decoded.
+	// RecordError reports a record whose key or value could not be decoded.
 	RecordError = groupfsm.RecordError
 )
 
-// NoProducer stands for no producer id, no epoch.
+// NoProducer is the value of an absent producer ID or epoch.
 const NoProducer = -1
 
-// highestEpoch is the highest epoch that a producer is given. One more is left, with which
-// markers can still fence it.
+// highestEpoch is the highest epoch issued to a producer. One more remains so that markers can
+// still fence it.
 const highestEpoch int16 = math.MaxInt16 - 1
 
 // Producer is a producer id with an epoch.
 type Producer struct {
 	// ID is the producer id, [NoProducer] for none.
 	ID int64
-	// Epoch tells the owners of an id apart: only the highest may write.
+	// Epoch distinguishes successive owners of the ID. Only the highest may write.
 	Epoch int16
 }
 
 var nobody = Producer{ID: NoProducer, Epoch: NoProducer}
 
-// exhausted tells if the owner has to go on under another producer id.
+// exhausted reports whether the producer has no epochs left and needs a new ID.
 func (p Producer) exhausted() bool { return p.Epoch >= highestEpoch }
 
 // raised returns the producer that fences p.
@@ -69,44 +69,44 @@ func (p Producer) raised() Producer {
 	return Producer{ID: p.ID, Epoch: min(p.Epoch, highestEpoch) + 1}
 }
 
-// Transaction is what the log says about one transactional id. Those in a [State] are never
-// changed, only replaced.
+// Transaction is the logged state of one transactional ID. A value in a [State] is never modified,
+// only replaced.
 type Transaction struct {
-	// State is Empty, Ongoing, or how the last transaction ends or has ended.
+	// State is Empty, Ongoing, or a Prepare or Complete state of the last transaction.
 	State kmsg.TransactionState
-	// Producer is the present one. While a transaction ends it is the one of the markers.
+	// Producer is the current producer. While a transaction ends, it is the one in the markers.
 	Producer Producer
-	// Last is what the present owner was before its epoch was raised, so that its repeated
-	// requests are known. It is no producer if somebody else took the id over.
+	// Last is the current owner's identity before its epoch was bumped, used to recognize retries.
+	// It is unset if another producer took over the ID.
 	Last Producer
-	// NextProducerID takes the place of Producer when the transaction has ended, because
-	// that has no epochs left; else [NoProducer].
+	// NextProducerID replaces an exhausted Producer once the transaction has ended. Otherwise it is
+	// [NoProducer].
 	NextProducerID int64
-	// ClientVersion is the transaction.version that the last change went by: 0 or 2.
+	// ClientVersion is the transaction.version of the last change: 0 or 2.
 	ClientVersion int16
 	// TimeoutMs is how long a transaction may stay open.
 	TimeoutMs int32
-	// Partitions are those of the transaction, sorted, each once; none if State is Empty
-	// or Complete.
+	// Partitions lists the transaction's partitions, sorted and unique. It is empty if State is
+	// Empty or Complete.
 	Partitions []TopicPartition
-	// UpdateMs is when the log's record was made, StartMs when the transaction began, -1 if
-	// there was none. Both are in milliseconds since 1970.
+	// UpdateMs is when the record was created. StartMs is when the transaction began, or -1 if
+	// there was none. Both are Unix milliseconds.
 	UpdateMs, StartMs int64
-	// Ordinal numbers the end of the transaction while it is being carried out, else 0. It is
-	// the offset of the record that decided it, plus 1: it rises from one transaction of an id
-	// to the next, whoever leads (rule R22).
+	// Ordinal identifies the end of the transaction while its markers are written; otherwise it is
+	// 0. It is the offset of the deciding record plus 1, so it increases from one transaction of an
+	// ID to the next, across leaders (R22).
 	Ordinal uint64
 }
 
-// ending tells if the outcome is decided, and some markers may be missing.
+// ending reports whether the outcome is decided but markers may be missing.
 func (t *Transaction) ending() bool { return t.State == prepareCommit || t.State == prepareAbort }
 
 func (t *Transaction) resting() bool { return t.State != ongoing && !t.ending() }
 
-// was tells if p is what the present owner was called before.
+// was reports whether p is the current owner's previous identity.
 func (t *Transaction) was(p Producer) bool { return p.Epoch >= 0 && p == t.Last }
 
-// client returns what the owner is to call itself in its next transaction.
+// client returns the identity that the owner must use in its next transaction.
 func (t *Transaction) client() Producer {
 	if t.NextProducerID != NoProducer {
 		return Producer{ID: t.NextProducerID}
@@ -114,7 +114,7 @@ func (t *Transaction) client() Producer {
 	return t.Producer
 }
 
-// has tells if all partitions are part of the transaction.
+// has reports whether all partitions are part of the transaction.
 func (t *Transaction) has(partitions ...TopicPartition) bool {
 	for _, tp := range partitions {
 		if _, found := slices.BinarySearchFunc(t.Partitions, tp, TopicPartition.Compare); !found {
@@ -137,13 +137,12 @@ func NewState() *State { return &State{txns: map[string]*Transaction{}} }
 // NextOffset returns the end of what was replayed: the offset of the next record.
 func (s *State) NextOffset() int64 { return s.next }
 
-// Advance moves the end of what was replayed to next; offsets without a record that can be
-// replayed pass this way.
+// Advance moves NextOffset forward to next, past offsets that have no record to replay.
 func (s *State) Advance(next int64) { s.next = max(s.next, next) }
 
 // IDs returns all transactional ids, sorted.
 func (s *State) IDs() []string { return slices.Sorted(maps.Keys(s.txns)) }
 
-// Transaction returns what the log says about a transactional id, or nil. The caller may not
-// change it.
+// Transaction returns the logged state of a transactional ID, or nil. The caller must not modify
+// it.
 func (s *State) Transaction(id string) *Transaction { return s.txns[id] }

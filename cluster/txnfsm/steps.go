@@ -2,11 +2,11 @@ package txnfsm
 
 import "slices"
 
-// The steps from one record of an id to the next. They change nothing: what they return
-// counts once the log has it, so a record that is refused uses up no epoch.
+// The transitions from one record of an ID to the next. They have no side effects: a result takes
+// effect only once it is in the log, so a rejected record uses up no epoch.
 
-// initialized gives an id to a producer that has no transaction yet. last is what it was
-// called before, or nobody.
+// initialized assigns an ID to a producer that has no transaction yet. last is its previous
+// identity, if any.
 func initialized(p, last Producer, timeoutMs int32, nowMs int64) *Transaction {
 	return &Transaction{
 		State: empty, Producer: p, Last: last, NextProducerID: NoProducer,
@@ -32,9 +32,9 @@ func (t *Transaction) ended(commit bool, nowMs int64) *Transaction {
 	return next.completedIfEmpty(nowMs)
 }
 
-// endedAndFenced decides a transaction, be it open or not, and raises the epoch, so that
-// nothing late can join the next one. last is who may still ask how it ended, or nobody.
-// nextID is the producer id to go on with if the present one is exhausted.
+// endedAndFenced decides a transaction, open or not, and bumps the epoch so that late writes cannot
+// join the next one. last is the identity that may still ask for the outcome, if any. nextID
+// replaces the producer ID if that is exhausted.
 func (t *Transaction) endedAndFenced(commit bool, last Producer, nextID, nowMs int64) *Transaction {
 	next := *t
 	if t.State != ongoing {
@@ -56,7 +56,7 @@ func (t *Transaction) completedIfEmpty(nowMs int64) *Transaction {
 	return t
 }
 
-// completed is what follows when all partitions have their markers.
+// completed returns the state after all partitions have their markers.
 func (t *Transaction) completed(nowMs int64) *Transaction {
 	next := *t
 	next.State = completeAbort

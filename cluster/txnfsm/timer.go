@@ -7,16 +7,16 @@ type TimerKind uint8
 const (
 	// TimerAbort ends a transaction that was open for too long.
 	TimerAbort TimerKind = iota
-	// TimerMarkers ends the patience with markers, and later sends them again.
+	// TimerMarkers stops holding requests back for markers, and later resends the markers.
 	TimerMarkers
 )
 
 const timerKinds = 2
 
-// Timer is a deadline to watch. Hand it back to [Coordinator.Timeout] once AtMs has passed;
-// it needs no turn. Timers are values: nothing cancels one, a stale one is ignored.
+// Timer is a deadline. Pass it to [Coordinator.Timeout] once AtMs has passed, even if the ID is
+// Busy. Timers are never canceled; a stale one is ignored.
 type Timer struct {
-	// AtMs is the deadline, by the time that calls name.
+	// AtMs is the deadline, in Call.NowMs time.
 	AtMs int64
 	// Kind is the deadline's purpose.
 	Kind TimerKind
@@ -24,8 +24,8 @@ type Timer struct {
 	ID string
 }
 
-// watch sees to it that a Timer fires at a time or before. If it fires too early, Timeout
-// watches on: so each id has one of a kind, however many transactions it goes through.
+// watch ensures that a Timer fires no later than atMs. If it fires early, Timeout sets another. An
+// ID thus needs one Timer per kind, however many transactions it runs.
 func (c *Coordinator) watch(id string, a *active, kind TimerKind, atMs int64) {
 	if armed := a.armed[kind]; armed == 0 || armed > atMs {
 		a.armed[kind] = atMs
@@ -50,12 +50,12 @@ func (c *Coordinator) Timeout(timer Timer, nowMs int64) Effects {
 	return c.take()
 }
 
-// abortIfLate aborts a transaction whose time is over. Its producer is fenced, but may ask
-// how it ended.
+// abortIfLate aborts a transaction that has timed out. Its producer is fenced, but may still ask
+// for the outcome.
 func (c *Coordinator) abortIfLate(timer Timer, a *active, nowMs int64) {
 	t := c.state.txns[timer.ID]
 	if t == nil || t.State != ongoing || a.inFlight != nil {
-		return // if it is still open when that has its outcome, it will be watched again
+		return // if it is still open after the append, follow sets a new Timer
 	}
 	if due := a.sinceMs + int64(t.TimeoutMs); nowMs < due {
 		c.watch(timer.ID, a, TimerAbort, due)
@@ -69,14 +69,13 @@ func (c *Coordinator) abortIfLate(timer Timer, a *active, nowMs int64) {
 	c.append(timer.ID, &write{}, record(timer.ID, t.endedAndFenced(false, t.Producer, next, c.stampMs(nowMs))))
 }
 
-// markAgain lets requests go on that waited for markers, and sends those again that have not
-// been acknowledged for long.
+// markAgain releases the requests that waited for markers and resends overdue markers.
 func (c *Coordinator) markAgain(id string, a *active, nowMs int64) {
 	m := a.marking
 	if m == nil {
 		return
 	}
-	if m.holds && nowMs < m.untilMs { // it watched the markers of an earlier transaction
+	if m.holds && nowMs < m.untilMs { // the Timer was set for an earlier transaction
 		c.watch(id, a, TimerMarkers, m.untilMs)
 		return
 	}

@@ -16,7 +16,7 @@ type Metrics struct {
 	skipped    prometheus.Counter
 }
 
-// NewMetrics registers the metrics; a nil reg registers nowhere.
+// NewMetrics creates the metrics and registers them unless reg is nil.
 func NewMetrics(reg prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		groups: prometheus.NewGaugeVec(prometheus.GaugeOpts{
@@ -25,15 +25,15 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}, []string{"state"}),
 		commits: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "chronik_coordinator_offset_commits_total",
-			Help: "Offsets that were written for clients and have applied.",
+			Help: "Consumer offsets committed, counted per partition.",
 		}),
 		rebalances: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "chronik_coordinator_rebalances_total",
-			Help: "Generations of consumer groups that were completed.",
+			Help: "Consumer group rebalances completed.",
 		}),
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "chronik_coordinator_appends_refused_total",
-			Help: "Appends of the coordinator that the log refused.",
+			Help: "Writes to __consumer_offsets that failed or timed out.",
 		}),
 		skipped: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "chronik_coordinator_records_skipped_total",
@@ -41,7 +41,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}),
 	}
 	for state := groupfsm.Empty; state <= groupfsm.Dead; state++ {
-		m.groups.WithLabelValues(state.String()) // 0 says more than no answer
+		m.groups.WithLabelValues(state.String()) // export 0 instead of no series
 	}
 	if reg != nil {
 		reg.MustRegister(m.groups, m.commits, m.rebalances, m.refused, m.skipped)

@@ -5,9 +5,8 @@ import (
 	"container/heap"
 )
 
-// deadlines are what an actor has to do at some time, earliest first. Nothing is ever taken
-// out early: the state machines recognize what is no longer meant. The zero value is ready
-// for use.
+// deadlines is a min-heap of deadlines. Entries are never removed early; the state machines
+// recognize obsolete ones. The zero value is ready for use.
 type deadlines[T any] struct {
 	items dueItems[T]
 	seq   uint64
@@ -15,11 +14,11 @@ type deadlines[T any] struct {
 
 type dueItem[T any] struct {
 	atMs int64
-	seq  uint64 // keeps equal ones in order
+	seq  uint64 // keeps equal deadlines in insertion order
 	what T
 }
 
-// add notes what is due at a time.
+// add inserts a deadline.
 func (d *deadlines[T]) add(atMs int64, what T) {
 	d.seq++
 	heap.Push(&d.items, dueItem[T]{atMs, d.seq, what})
@@ -33,7 +32,7 @@ func (d *deadlines[T]) next() (atMs int64, ok bool) {
 	return d.items[0].atMs, true
 }
 
-// due takes out the earliest deadline if it has passed.
+// due removes and returns the earliest deadline if it has passed.
 func (d *deadlines[T]) due(nowMs int64) (what T, ok bool) {
 	if at, ok := d.next(); !ok || at > nowMs {
 		return what, false

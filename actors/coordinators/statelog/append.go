@@ -22,8 +22,8 @@ func (m *appendAsked) Fail(error) {
 }
 
 type appendDone struct {
-	feed       *feed  // the actor's
-	leadership uint64 // that it was asked in
+	feed       *feed  // accessed by the actor only
+	leadership uint64 // under which it was requested
 	token      uint64
 	res        commit.Result
 	records    int64
@@ -82,7 +82,7 @@ func (l *Log) appendDone(ctx *runtime.Context, m *appendDone) {
 	l.deliver(ctx, f)
 }
 
-// codeOf maps an append's outcome to what group clients understand.
+// codeOf maps an append's outcome to a Kafka error code for coordinator clients.
 func codeOf(res *commit.Result) int16 {
 	switch {
 	case res.Err == nil && res.Code.Success():
@@ -96,8 +96,8 @@ func codeOf(res *commit.Result) int16 {
 	}
 	switch res.Code {
 	case shardfsm.CodeUnknownPartition, shardfsm.CodeSealed, shardfsm.CodeImporting, shardfsm.CodeClosed:
-		// It is moving to another shard, or has moved: its coordinator is there, or
-		// here again if the move is given up.
+		// The partition is moving to another shard or has moved. Its coordinator is there, or here
+		// again if the move is aborted.
 		return kerr.NotCoordinator.Code
 	case shardfsm.CodeVerificationStale, shardfsm.CodeTransactionEnding:
 		return kerr.ConcurrentTransactions.Code

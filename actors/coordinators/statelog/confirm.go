@@ -16,7 +16,7 @@ type confirmAsked struct {
 	index      int32
 	epoch      int32
 	token      uint64
-	leadership uint64 // that it was asked in
+	leadership uint64 // under which it was requested
 }
 
 // Fail implements runtime.Failer.
@@ -24,7 +24,7 @@ func (m *confirmAsked) Fail(error) {
 	m.to.Send(&Confirmed{Token: m.token, Code: kerr.CoordinatorNotAvailable.Code})
 }
 
-// confirmed is the end of a round.
+// confirmed is the result of a round.
 type confirmed struct {
 	shard uint64
 	asked []*confirmAsked
@@ -37,8 +37,8 @@ func (*confirmed) MessageClass() runtime.Class { return runtime.Reliable }
 // confirmTimeout bounds one confirmation of leadership.
 const confirmTimeout = 5 * time.Second
 
-// rounds are the confirmations of one shard. One is under way at a time, for all who had
-// asked before. A shard that does not answer keeps those of no other one waiting.
+// rounds holds the confirmations of one shard. One round is in flight at a time and serves all
+// requests made before it began. An unresponsive shard does not delay other shards.
 type rounds struct {
 	running bool
 	next    []*confirmAsked
@@ -75,8 +75,8 @@ func (l *Log) confirmNext(shardID uint64, r *rounds) {
 	})
 }
 
-// confirmed answers the round's questions. A leadership that has ended is not
-// answered: its tokens mean something else by now.
+// confirmed responds to a round's requests. Those of an ended leadership get no response, because
+// their tokens may have been reused.
 func (l *Log) confirmed(m *confirmed) {
 	for _, c := range m.asked {
 		f := l.byIndex[c.index]
@@ -87,14 +87,14 @@ func (l *Log) confirmed(m *confirmed) {
 		out.NextOffset, out.Code = f.confirmed(c.epoch, m.err)
 		c.to.Send(out)
 	}
-	if r := l.confirms[m.shard]; r != nil { // nil if an instance that failed has asked
+	if r := l.confirms[m.shard]; r != nil { // nil if a failed instance started the round
 		r.running = false
 		l.confirmNext(m.shard, r)
 	}
 }
 
-// confirmed returns how far the groups of a partition have to be known, if its leadership
-// in an epoch was confirmed without an error, or the code for clients. f may be nil.
+// confirmed returns the offset up to which the coordinator must replay before it serves reads, or a
+// Kafka error code. err is the result of ReadIndex. f may be nil.
 func (f *feed) confirmed(epoch int32, err error) (next int64, code int16) {
 	switch {
 	case f == nil || f.leading != epoch || errors.Is(err, commit.ErrNotLeader):
@@ -104,8 +104,9 @@ func (f *feed) confirmed(epoch int32, err error) (next int64, code int16) {
 	}
 	log := f.handle.Log()
 	if log == nil || log.Sealed() {
-		// Another shard is about to have the groups, perhaps it has them already (R17). It may
-		// take a while: who is not the coordinator has no groups to list, and they would vanish.
+		// Another shard is about to own the partition, or already does (R17). That may take a
+		// while. NOT_COORDINATOR would turn into an empty list, and the groups would seem to
+		// vanish.
 		return 0, kerr.CoordinatorNotAvailable.Code
 	}
 	return log.View().HighWatermark(), 0

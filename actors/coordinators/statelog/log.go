@@ -15,17 +15,17 @@ import (
 
 // Options configure a [Log].
 type Options struct {
-	// ReadIndex confirms that this node leads a shard; it blocks and is called
-	// on a goroutine of the actor's.
+	// ReadIndex confirms that this node leads a shard. It blocks, so it is called through Go.
 	ReadIndex func(ctx context.Context, shardID uint64) error
 	// AppendTimeout bounds how long an append may wait for its commit; 0
 	// means 15 s.
 	AppendTimeout time.Duration
-	// Certain has appends wait for as long as it takes, and reports none as refused that might
-	// still apply: the leadership ends instead, and the next one begins behind it or without it.
+	// Certain guarantees that an append reported as failed never applies. Appends then have no
+	// timeout. If an outcome is unknown, the leadership ends, and the next one starts either after
+	// the batch or without it.
 	Certain bool
-	// Go runs a job that may block beside the actor; nil means on a goroutine.
-	// A simulation runs it as an event.
+	// Go runs a blocking job outside the actor; nil means on a goroutine. The simulation runs it as
+	// an event.
 	Go func(job func())
 }
 
@@ -39,25 +39,24 @@ func (o *Options) EnsureDefaults() {
 	}
 }
 
-// Host tells that a partition of __consumer_offsets is hosted here.
+// Host reports that a partition of the kind's topic is hosted on this node.
 type Host struct {
 	Index  int32
 	Handle *partition.Handle
 }
 
-// Unhost tells that it is not any more. Its coordinator resigns, and is
-// attached again if the partition comes back.
+// Unhost reports that a partition is no longer hosted. Its coordinator resigns, and is attached
+// again if the partition comes back.
 type Unhost struct{ ID uint64 }
 
-// Changed tells that something was applied to a partition. It is sent from the
-// apply goroutine.
+// Changed reports that an entry was applied to a partition. The apply goroutine sends it.
 type Changed struct{ ID uint64 }
 
-// Restored tells that a partition's log was taken from another replica. It may lack
-// what told of the end of groups that the coordinator knows, so all of it is delivered.
+// Restored reports that a partition's log was replaced with another replica's. That log may lack
+// the tombstones of keys that the coordinator knows, so it is delivered from the start.
 type Restored struct{ ID uint64 }
 
-// MessageClass implements runtime.Classed: nothing tells it again.
+// MessageClass implements runtime.Classed: the message is not repeated.
 func (Restored) MessageClass() runtime.Class { return runtime.Reliable }
 
 type attach struct {
@@ -65,13 +64,13 @@ type attach struct {
 	index int32
 }
 
-// readBytes is how much of a log is delivered in one turn.
+// readBytes is how much of a log is delivered per message handled.
 const readBytes = 1 << 20
 
-// retryInterval is the time between two attempts to read what could not be read.
+// retryInterval is the pause after a failed read.
 const retryInterval = time.Second
 
-// retryDue is the timer for them.
+// retryDue is the timer message that retries failed reads.
 type retryDue struct{}
 
 // feed is one partition and its coordinator.
@@ -79,24 +78,24 @@ type feed struct {
 	index      int32
 	handle     *partition.Handle
 	to         *runtime.Ref
-	next       int64  // offset to deliver next; -1 before the Restore
+	next       int64  // offset to deliver next; -1 until Restart is sent
 	leading    int32  // epoch the coordinator was told to lead in, -1 for none
 	failing    bool   // the last read failed
-	inFlight   int    // appends without an outcome, of all attachments
-	leadership uint64 // number of the present one; what an older one asked for is not answered
+	inFlight   int    // appends without an outcome, including those of earlier coordinators
+	leadership uint64 // current number; requests made under an older one get no response
 }
 
-// feeds is what the actor's instances have in common: what was delivered and
-// what is in flight does not end with an instance that failed.
+// feeds is the state that survives a restart of the actor: what was delivered and what is in
+// flight.
 type feeds struct {
 	byIndex map[int32]*feed
 	byID    map[uint64]*feed
 	away    map[uint64]*feed       // not hosted, but with appends in flight
 	waiting map[int32]*runtime.Ref // attached while their partition is not hosted
-	numbers uint64                 // the last one given to a leadership
+	numbers uint64                 // the last leadership number issued
 }
 
-// Log delivers partitions to coordinators and takes their appends.
+// Log is the actor that delivers partitions to coordinators and forwards their appends.
 type Log struct {
 	opts Options
 	self *runtime.Ref
@@ -105,13 +104,12 @@ type Log struct {
 
 	retry    *runtime.Timer
 	confirms map[uint64]*rounds // by shard
-	ctx      context.Context    //nolint:containedctx // ends the goroutines under way
+	ctx      context.Context    //nolint:containedctx // cancels the confirmations in flight
 	cancel   context.CancelFunc
 }
 
-// Producer returns the actor's producer. Its instances, of which one lives at a
-// time, share what they know of partitions and coordinators: nobody tells a new
-// one again.
+// Producer returns the actor's constructor. Successive instances share their partitions and
+// coordinators, because neither is announced again after a restart.
 func Producer(opts Options) func() runtime.Actor {
 	opts.EnsureDefaults()
 	shared := &feeds{
@@ -125,14 +123,13 @@ func Producer(opts Options) func() runtime.Actor {
 	}
 }
 
-// Started implements runtime.Starter: it goes on where an instance that failed
-// has stopped.
+// Started implements runtime.Starter. It resumes where a failed instance stopped.
 func (l *Log) Started(ctx *runtime.Context) {
 	l.self, l.retry = ctx.Self(), ctx.NewTimer(retryDue{})
 	l.deliverIf(ctx, func(*feed) bool { return true })
 }
 
-// deliverIf delivers what some partitions have.
+// deliverIf calls deliver for the chosen partitions, in order.
 func (l *Log) deliverIf(ctx *runtime.Context, chosen func(*feed) bool) {
 	for _, index := range slices.Sorted(maps.Keys(l.byIndex)) {
 		if f := l.byIndex[index]; chosen(f) {
@@ -147,8 +144,8 @@ func (l *Log) Stopping(*runtime.Context) { l.letGo() }
 // Abandon implements runtime.Abandoner.
 func (l *Log) Abandon(*runtime.Context, error) { l.letGo() }
 
-// letGo ends the confirmations under way, which answer by message, and answers
-// those that wait for the next ones.
+// letGo cancels the confirmations in flight, which then report by message, and fails the queued
+// ones.
 func (l *Log) letGo() {
 	l.cancel()
 	for _, shardID := range slices.Sorted(maps.Keys(l.confirms)) {
@@ -176,7 +173,7 @@ func (l *Log) Receive(ctx *runtime.Context, msg any) {
 			l.deliver(ctx, f)
 		}
 	case events.RoleChanged:
-		// Also what was applied before the partition was hosted.
+		// This also delivers what was applied before the partition was hosted.
 		l.deliverIf(ctx, func(f *feed) bool { return f.handle.Shard == m.ShardID })
 	case retryDue:
 		l.deliverIf(ctx, func(f *feed) bool { return f.failing })
@@ -239,7 +236,7 @@ func (l *Log) attach(ctx *runtime.Context, index int32, to *runtime.Ref) {
 	l.deliver(ctx, f)
 }
 
-// deliver sends what was applied since the last time, and the role.
+// deliver sends the batches applied since the last call, then any change of leadership.
 func (l *Log) deliver(ctx *runtime.Context, f *feed) {
 	log := f.handle.Log()
 	if log == nil || f.to == nil {
@@ -256,12 +253,12 @@ func (l *Log) deliver(ctx *runtime.Context, f *feed) {
 	l.lead(f)
 }
 
-// readOn delivers the next piece of a log and sees to it that the rest follows. What
-// cannot be read is tried again: nobody else would ask for it before somebody appends.
+// readOn delivers the next part of a log and schedules the rest. A failed read is retried on a
+// timer, because otherwise only the next append would trigger it.
 func (l *Log) readOn(ctx *runtime.Context, f *feed, v *partlog.View) {
 	if err := v.Read(&l.read, f.next, readBytes, true, v.HighWatermark()); err != nil {
 		if !f.failing {
-			ctx.Logger().Error().Err(err).Int32("partition", f.index).Int64("offset", f.next).Msg("group state cannot be read")
+			ctx.Logger().Error().Err(err).Int32("partition", f.index).Int64("offset", f.next).Msg("cannot read coordinator state; retrying")
 		}
 		f.failing = true
 		if !l.retry.Armed() {
@@ -270,15 +267,15 @@ func (l *Log) readOn(ctx *runtime.Context, f *feed, v *partlog.View) {
 		return
 	}
 	f.failing = false
-	// Not by f.next: a log that was mended from a compacted one may end without a batch.
+	// Not f.next: a log repaired from a compacted replica may end in offsets without a batch.
 	more := l.read.Next < v.HighWatermark()
 	if l.send(f); more {
-		l.self.Send(Changed{ID: f.handle.ID}) // others get their turn in between
+		l.self.Send(Changed{ID: f.handle.ID}) // lets other partitions run in between
 	}
 }
 
-// send hands the batches that were read to the coordinator. Their bytes are
-// copied: they may lie in a pooled buffer.
+// send passes the batches that were read to the coordinator. It copies them, because they may be in
+// a pooled buffer.
 func (l *Log) send(f *feed) {
 	for _, buf := range l.read.Bufs {
 		for len(buf) > 0 {
@@ -296,7 +293,7 @@ func (l *Log) send(f *feed) {
 	l.read.Release()
 }
 
-// lead tells the coordinator that it leads, or does not any more.
+// lead notifies the coordinator when it gains or loses the leadership.
 func (l *Log) lead(f *feed) {
 	role := f.handle.Role.Load()
 	epoch := f.handle.LeaderEpoch(role)
@@ -304,7 +301,7 @@ func (l *Log) lead(f *feed) {
 		f.resign()
 	}
 	if !role.Local || !role.Ready || f.leading == epoch || f.inFlight > 0 {
-		return // not before what an earlier coordinator appended has its outcome
+		return // a leadership starts only after all earlier appends have an outcome
 	}
 	f.leading, f.leadership = epoch, l.number()
 	f.to.Send(&BecomeLeader{
@@ -312,13 +309,13 @@ func (l *Log) lead(f *feed) {
 	})
 }
 
-// number returns a number for a leadership, or for the time before it begins.
+// number returns the next leadership number. A Restart uses one too.
 func (f *feeds) number() uint64 {
 	f.numbers++
 	return f.numbers
 }
 
-// resign ends the leadership that the coordinator was told of.
+// resign ends the coordinator's leadership, if it has one.
 func (f *feed) resign() {
 	if f.leading >= 0 {
 		f.to.Send(&Resign{Epoch: f.leading})

@@ -9,29 +9,28 @@ import (
 	"chronik/cluster/txnfsm"
 )
 
-// Writer has the markers of transactions written by the leaders of their partitions. Its
-// functions may block.
+// Writer sends transaction markers to the leaders of their partitions. Its functions may block.
 type Writer struct {
 	Metadata
-	// Send takes markers to the leader of their shard and returns what its state machine said
-	// of each; an error if that is not known.
+	// Send delivers markers to the leader of their shard and returns a result code for each. An
+	// error means that the outcome is unknown.
 	Send func(ctx context.Context, shard uint64, markers []entry.Marker) ([]shardfsm.Code, error)
-	// Each calls do for 0 to n-1, at the same time if it can, and returns after all.
+	// Each calls do for 0 to n-1, concurrently if possible, and waits for all calls.
 	Each func(n int, do func(i int))
-	// Pause waits before another try; false if there is to be none.
+	// Pause waits before a retry. It returns false to stop retrying.
 	Pause func(ctx context.Context) bool
 }
 
-// toMark are the markers for one shard.
+// toMark holds the markers for one shard.
 type toMark struct {
 	shard   uint64
 	names   []txnfsm.TopicPartition
 	markers []entry.Marker
-	codes   []shardfsm.Code // none if it is not known what became of them
+	codes   []shardfsm.Code // nil if the outcome is unknown
 }
 
-// Write tries until all partitions have their marker, or Pause ends it. Those that do, or
-// need none any more, it tells to marked.
+// Write retries until all partitions have their marker or Pause returns false. It calls marked with
+// the partitions that have the marker or no longer need it.
 func (w *Writer) Write(ctx context.Context, m *txnfsm.Markers, marked func([]txnfsm.TopicPartition)) {
 	left, sure := m.Partitions, false
 	for {
@@ -49,8 +48,9 @@ func (w *Writer) Write(ctx context.Context, m *txnfsm.Markers, marked func([]txn
 	}
 }
 
-// try asks each shard once. A partition that the metadata do not have is deleted, if this
-// node's are sure to be new enough; the answer tells if they have to be, for what is left.
+// try sends one request to each shard. A partition missing from the metadata counts as deleted only
+// if sure says that the metadata is current. ask reports whether the remaining partitions need
+// current metadata.
 func (w *Writer) try(ctx context.Context, m *txnfsm.Markers, all []txnfsm.TopicPartition, sure bool) (done, left []txnfsm.TopicPartition, ask bool) {
 	shards, gone := group(w.Image(), m, all)
 	if sure {
@@ -73,7 +73,7 @@ func (w *Writer) try(ctx context.Context, m *txnfsm.Markers, all []txnfsm.TopicP
 			switch s.codes[i] {
 			case shardfsm.CodeOK, shardfsm.CodeDuplicate, shardfsm.CodeInvalidProducerEpoch:
 				done = append(done, tp)
-			case shardfsm.CodeClosed, shardfsm.CodeUnknownPartition: // moved or deleted: the metadata tell
+			case shardfsm.CodeClosed, shardfsm.CodeUnknownPartition: // moved or deleted; the metadata decides
 				left, ask = append(left, tp), true
 			default:
 				left = append(left, tp)
@@ -83,8 +83,8 @@ func (w *Writer) try(ctx context.Context, m *txnfsm.Markers, all []txnfsm.TopicP
 	return done, left, ask
 }
 
-// group makes the markers of partitions, by shard, and returns the partitions that the
-// metadata do not have.
+// group builds the markers and groups them by shard. gone lists the partitions that are missing
+// from the metadata.
 func group(image *metafsm.Image, m *txnfsm.Markers, all []txnfsm.TopicPartition) (shards []*toMark, gone []txnfsm.TopicPartition) {
 	of := make(map[uint64]*toMark)
 	for _, tp := range all {

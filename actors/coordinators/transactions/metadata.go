@@ -42,8 +42,8 @@ type Metadata struct {
 	Confirm func(ctx context.Context) error
 }
 
-// CatchUp updates the metadata if they disagree with the [TopicIDs] of the partition leader that sent
-// req. Leaders of earlier releases send none.
+// CatchUp updates the metadata if it disagrees with the [TopicIDs] of the partition leader that
+// sent req. Leaders of earlier releases send none.
 func (m Metadata) CatchUp(ctx context.Context, req kmsg.Request, ids []byte) error {
 	if len(ids) == 0 || bytes.Equal(ids, TopicIDs(m.Image(), req)) {
 		return nil

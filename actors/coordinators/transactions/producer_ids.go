@@ -9,19 +9,19 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// ProducerIDs gives out ids from blocks that the metadata machine allocates. One block is
-// always fetched ahead: Java's producers wait for an id for ever, whatever their
-// delivery.timeout.ms, and the metadata may have lost their majority when they ask. Ids that
-// are not used up at a stop are never given out.
+// ProducerIDs issues producer IDs from blocks that the metadata shard allocates. One block is
+// always fetched ahead: Java producers wait for an ID indefinitely, regardless of
+// delivery.timeout.ms, and the metadata shard may have no quorum when they ask. IDs left over at
+// shutdown are never issued.
 type ProducerIDs struct {
 	n *host.Node
 
-	mu       sync.Mutex // guards what follows, for moments
+	mu       sync.Mutex // guards the fields below; held only briefly
 	blocks   []idBlock
-	fetching chan struct{} // closed once the block on its way is there; nil if none is
+	fetching chan struct{} // closed when the block in flight arrives; nil if there is none
 }
 
-// idBlock are the ids from next on, before end.
+// idBlock is the range of IDs [next, end).
 type idBlock struct{ next, end int64 }
 
 // start begins fetching the first block.
@@ -45,7 +45,7 @@ func (p *ProducerIDs) Next(ctx context.Context) (int64, error) {
 	}
 }
 
-// take returns an id, or what to wait for.
+// take returns an ID or, if none is left, a channel that is closed when more arrive.
 func (p *ProducerIDs) take() (id int64, wait <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -63,7 +63,7 @@ func (p *ProducerIDs) take() (id int64, wait <-chan struct{}) {
 	return id, nil
 }
 
-// refill fetches a block unless one is on its way. The caller holds mu.
+// refill fetches a block unless one is in flight. The caller holds mu.
 func (p *ProducerIDs) refill() {
 	if p.fetching != nil {
 		return
@@ -73,7 +73,7 @@ func (p *ProducerIDs) refill() {
 	p.n.Work.Go("producer ids", func() {
 		block, ok := p.fetch()
 		if !ok {
-			return // the node stops
+			return // the node is stopping
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -86,7 +86,7 @@ func (p *ProducerIDs) refill() {
 // The timeout of an attempt to fetch a block, and the pause before the next attempt.
 const idFetchTimeout, idFetchPause = time.Second, time.Second
 
-// fetch has a block allocated, as soon as the metadata have a leader.
+// fetch allocates a block. It retries until it succeeds or the node stops.
 func (p *ProducerIDs) fetch() (idBlock, bool) {
 	for {
 		ctx, cancel := p.n.Work.Within(p.n.Living, idFetchTimeout)

@@ -23,7 +23,7 @@ type markRequest struct {
 	Commit           bool     `msgpack:"commit"`
 }
 
-// markResponse has what the shard's state machine said, by partition.
+// markResponse holds the shard's result code for each partition.
 type markResponse struct {
 	Codes []int `msgpack:"codes"`
 }
@@ -36,7 +36,7 @@ const (
 	markPause       = 20 * time.Millisecond
 )
 
-// mark has the markers of a transaction written by the leaders of its partitions.
+// mark starts a job that sends a transaction's markers to the leaders of its partitions.
 func (s *Service) mark(takeover *Takeover, m txnfsm.Markers, marked func([]txnfsm.TopicPartition)) {
 	s.Node.Work.Go("markers", func() {
 		takeover.Once(m.CoordinatorEpoch, func() {
@@ -55,7 +55,7 @@ func (s *Service) mark(takeover *Takeover, m txnfsm.Markers, marked func([]txnfs
 	})
 }
 
-// send takes markers to the leader of their shard.
+// send delivers markers to the leader of their shard.
 func (s *Service) send(ctx context.Context, shard uint64, markers []entry.Marker) ([]shardfsm.Code, error) {
 	leader, err := s.Node.LeaderOf(shard)
 	if err != nil {
@@ -78,12 +78,12 @@ func (s *Service) send(ctx context.Context, shard uint64, markers []entry.Marker
 	}
 	codes := make([]shardfsm.Code, len(resp.Codes))
 	for i, code := range resp.Codes {
-		codes[i] = shardfsm.Code(code) //nolint:gosec // another node's were
+		codes[i] = shardfsm.Code(code) //nolint:gosec // the peer converted it from a Code
 	}
 	return codes, nil
 }
 
-// marked answers another node's send.
+// marked serves another node's send.
 func (s *Service) marked(ctx context.Context, req *markRequest) (*markResponse, error) {
 	markers := make([]entry.Marker, len(req.Partitions))
 	for i, id := range req.Partitions {
@@ -100,7 +100,7 @@ func (s *Service) marked(ctx context.Context, req *markRequest) (*markResponse, 
 	return resp, err
 }
 
-// markerOps are sent as one message, so that the queue puts them into one entry.
+// markerOps are sent as one message, so that the commit queue puts them into one entry.
 type markerOps struct {
 	ops  []commit.Op
 	left atomic.Int64

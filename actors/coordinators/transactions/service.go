@@ -103,7 +103,7 @@ func (s *Service) Ask(ctx context.Context, id string, req kmsg.Request) (kmsg.Re
 	return resp, resp.ReadFrom(out.Body)
 }
 
-// answer has this node's coordinators answer.
+// answer sends a request to this node's coordinators and waits for the response.
 func (s *Service) answer(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	var got kmsg.Response
 	done := make(chan struct{})
@@ -120,7 +120,7 @@ func (s *Service) answer(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 	return got, nil
 }
 
-// coordinate answers another node's Ask.
+// coordinate serves another node's Ask.
 func (s *Service) coordinate(ctx context.Context, in *coordinateRequest) (*coordinateResponse, error) {
 	req, err := protocol.DecodeRequest(protocol.APIKey(in.Key), in.Version, in.Body)
 	if err != nil {

@@ -19,7 +19,8 @@ import (
 	"chronik/wal/partlog"
 )
 
-// Host begins to host what the metadata say that this node hosts.
+// Host starts the actors that run the shards and partitions which the metadata assigns to this
+// node.
 func (n *Node) Host() error {
 	opts := n.Options
 	queue := opts.Queue
@@ -103,7 +104,7 @@ func (n *Node) newReplica(s *metafsm.Shard, r metafsm.Replica, sink *replicas.Si
 	}
 }
 
-// DataOptions are those of a replica here.
+// DataOptions returns the options of a local replica.
 func (n *Node) DataOptions(shard, id uint64, sink replica.Sink) replica.DataOptions {
 	o := n.Options.Data(shard, id)
 	o.ShardID, o.ReplicaID, o.Sink, o.CheckpointDue, o.Fatal = shard, id, sink, n.checkpointDue, n.Fatal
@@ -112,7 +113,7 @@ func (n *Node) DataOptions(shard, id uint64, sink replica.Sink) replica.DataOpti
 	return o
 }
 
-// rolling returns when segments of a partition end, by the present
+// rolling returns the limits at which a partition rolls its segments, from the current
 // configuration of its topic.
 func (n *Node) rolling(partition uint64) partlog.Rolling {
 	image := n.Image.Load()
@@ -121,7 +122,7 @@ func (n *Node) rolling(partition uint64) partlog.Rolling {
 	}
 	t, _, ok := image.Partition(partition)
 	for _, m := range image.Moves() {
-		if m.NewID == partition { // on its way here
+		if m.NewID == partition { // moving to this node
 			t = image.TopicByID(m.Topic)
 			ok = t != nil
 		}
@@ -131,7 +132,7 @@ func (n *Node) rolling(partition uint64) partlog.Rolling {
 	}
 	r := partlog.Rolling{Bytes: t.Config.SegmentBytes, Millis: t.Config.SegmentMs}
 	if t.Config.Compacts() {
-		// What is not sealed cannot be compacted.
+		// Only sealed segments can be compacted.
 		r.Millis = min(r.Millis, t.Config.MaxCompactionLagMs)
 	}
 	return r
@@ -152,7 +153,7 @@ func (n *Node) startReplica(data *replica.Data, start *raft.ShardConfig) error {
 		err = replica.AwaitSpace(n.Living, &n.Logger, func() error { return n.Raft.StartShard(*start, func() raft.StateMachine { return data }) })
 	}
 	if errors.Is(err, context.Canceled) || err != nil && n.Options.EndsFor(id, err) {
-		return nil // the node stops
+		return nil // the node is stopping
 	}
 	if err == nil {
 		n.Shards.Add(start.ShardID, data)
@@ -164,10 +165,10 @@ func (n *Node) newProposer(shard uint64) func(func(uint64)) commit.Proposer {
 	return func(onLost func(uint64)) commit.Proposer { return n.Raft.NewProposer(shard, onLost) }
 }
 
-// InitialMembers returns the members that a shard's group was started with. One
-// that starts late must be given all of them: they are the first entries of its log, as they
-// are of the others' logs, and it would not follow later changes otherwise, or be a group
-// of its own. So a node that was removed meanwhile has a name that nobody else has.
+// InitialMembers returns the members that a shard's Raft group was bootstrapped with. A replica
+// that starts late needs all of them, because they are the first entries of every replica's log.
+// Without them it would miss later membership changes or form a group of its own. A node that has
+// since been removed therefore gets a unique placeholder name.
 func InitialMembers(image *metafsm.Image, s *metafsm.Shard) []metafsm.Member {
 	out := make([]metafsm.Member, 0, len(s.Initial))
 	for _, r := range s.Initial {

@@ -8,7 +8,6 @@ import (
 	"chronik/actors/control/controller"
 	"chronik/actors/coordinators"
 	"chronik/actors/coordinators/groups"
-	"chronik/actors/coordinators/transactions"
 	"chronik/actors/health/doctor"
 	"chronik/actors/node"
 	"chronik/actors/node/core"
@@ -17,7 +16,6 @@ import (
 	"chronik/actors/node/lifecycle"
 	"chronik/actors/peers/wallclock"
 	"chronik/actors/runtime"
-	"chronik/actors/serve/handlers"
 	"chronik/actors/shards/checkpointer"
 	"chronik/actors/shards/mover"
 	"chronik/actors/shards/retention"
@@ -79,8 +77,7 @@ func (b *Broker) actorOptions() core.Options {
 		Retention:    retention.Options{Interval: cfg.RetentionInterval, ProducerExpiration: cfg.ProducerExpiration, ProducerInterval: cfg.ProducerExpiryInterval},
 		Cleaner:      retention.CleanerOptions{Interval: cfg.CleanerInterval, Pace: (&pacer{bytesPerSecond: cleanRate}).wait},
 		Coordinators: coordinators.Options{
-			Groups:       groups.Options{TopicPartitions: cfg.OffsetsPartitions, Groups: groupConfig(cfg), Memory: memory},
-			Transactions: transactions.Options{TopicPartitions: handlers.TransactionsPartitions},
+			Groups: groups.Options{TopicPartitions: cfg.OffsetsPartitions, Groups: groupConfig(cfg), Memory: memory},
 		},
 
 		ProducerBytes: cfg.MemoryBytes / producersShare, TrustClockAfter: cfg.TrustClockAfter, Data: b.dataOptions,

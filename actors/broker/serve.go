@@ -82,7 +82,7 @@ func (b *Broker) serveKafka() {
 	h := handlers.New(handlers.Options{
 		Config: handlers.Config{
 			BrokerID: b.node.ID(), MaxLevel: b.cfg.MaxLevel, AutoCreateTopics: !b.cfg.NoAutoCreateTopics,
-			DefaultPartitions: b.cfg.DefaultPartitions, OffsetsPartitions: b.cfg.OffsetsPartitions,
+			DefaultPartitions: b.cfg.DefaultPartitions, CoordinatorTopics: b.node.Coordinators.Topics(),
 			Placement: b.node.Placement(), FetchBytesMax: fetchBytesMax,
 			ResponseBytes: b.cfg.MemoryBytes / 8,
 			Rack:          b.cfg.Rack, RackAware: b.cfg.ReplicaSelector == SelectRackAware,

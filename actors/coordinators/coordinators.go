@@ -9,6 +9,7 @@ import (
 	"chronik/actors/coordinators/groups"
 	"chronik/actors/coordinators/host"
 	"chronik/actors/coordinators/transactions"
+	"chronik/actors/serve/handlers"
 )
 
 // Options holds the settings of each kind.
@@ -32,4 +33,13 @@ func New(opts *Options) Services {
 	s := Services{Groups: groups.NewService(&opts.Groups), Txns: transactions.NewService(&opts.Transactions)}
 	s.Host = host.Host{s.Groups.Set, s.Txns.Set} // in the order in which they start and stop
 	return s
+}
+
+// Topics returns the internal topic of each kind, by FindCoordinator key type.
+func (s *Services) Topics() map[int8]handlers.CoordinatorTopic {
+	topics := make(map[int8]handlers.CoordinatorTopic, len(s.Host))
+	for _, set := range s.Host {
+		topics[set.Kind.KeyType] = handlers.CoordinatorTopic{Name: set.Kind.Topic, Partitions: set.Kind.TopicPartitions}
+	}
+	return topics
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"chronik/actors/coordinators/groups"
 	"chronik/actors/coordinators/host"
 	"chronik/actors/runtime"
 	"chronik/actors/serve/handlers"
@@ -12,8 +13,8 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// A partition of the group offsets that moves to a shard which is new to the node comes
-// before it goes, if the node hears of both at once. Its coordinator has to outlast that.
+// When a partition of __consumer_offsets moves to a shard that is new to the node, its new ID may
+// be announced before the old one is gone. The coordinator must survive that.
 func TestCoordinatorOutlastsItsPartitionsOldID(t *testing.T) {
 	t.Parallel()
 	g := New(new(Options)).Groups
@@ -32,4 +33,22 @@ func TestCoordinatorOutlastsItsPartitionsOldID(t *testing.T) {
 	require.Same(t, ref, g.Lookup(0))
 	all.PartitionChanged(nil, after, true)
 	require.Nil(t, g.Lookup(0))
+}
+
+// Two kinds that share a key type, topic or actor name would shadow each other.
+func TestKindsAreDistinct(t *testing.T) {
+	t.Parallel()
+	s := New(&Options{Groups: groups.Options{TopicPartitions: 3}})
+	topics := s.Topics()
+	require.Len(t, topics, len(s.Host))
+	require.Equal(t, handlers.CoordinatorTopic{Name: "__consumer_offsets", Partitions: 3}, topics[0])
+	require.Equal(t, handlers.CoordinatorTopic{Name: "__transaction_state", Partitions: 50}, topics[1])
+	var names []string
+	for _, set := range s.Host {
+		for _, name := range []string{set.Kind.Class, set.Kind.LogActor, set.Kind.Topic} {
+			require.NotEmpty(t, name)
+			require.NotContains(t, names, name)
+			names = append(names, name)
+		}
+	}
 }

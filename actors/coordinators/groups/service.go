@@ -37,7 +37,8 @@ func NewService(opts *Options) *Service {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Service{ctx: ctx}
 	s.Set = host.NewSet(host.Kind{
-		Class: class, Topic: handlers.OffsetsTopic, TopicPartitions: opts.TopicPartitions, LogActor: "grouplog", Protocol: requests,
+		Class: class, Topic: handlers.OffsetsTopic, TopicPartitions: opts.TopicPartitions, KeyType: 0,
+		LogActor: "grouplog", Protocol: requests,
 		Props: func(partition host.Options) (runtime.Props, error) {
 			o := *opts
 			o.Host, o.Topics, o.ConfirmTopics, o.Metrics = partition, s.Node, s.confirmTopics, s.metrics

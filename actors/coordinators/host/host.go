@@ -21,9 +21,11 @@ type Kind struct {
 	// Class is the actor class. The coordinator of partition 3 is named Class/3.
 	Class string
 	// Topic is the internal topic that holds the state. TopicPartitions is the number of
-	// partitions that it will have, used for routing until it exists.
+	// partitions that it is created with.
 	Topic           string
 	TopicPartitions int32
+	// KeyType is the key type by which FindCoordinator requests ask for this kind.
+	KeyType int8
 	// LogActor names the kind's [statelog.Log] actor, and Log configures it.
 	LogActor string
 	Log      statelog.Options

@@ -14,6 +14,7 @@ import (
 // Options configure transaction coordinators. [Service] sets Host and the fields after it.
 type Options struct {
 	// TopicPartitions is the number of partitions that __transaction_state is created with.
+	// Default 50.
 	TopicPartitions int32
 	// OnEnd is called for each transaction that has ended. OnStanding receives the status of a
 	// partition's transactions every 10 s, and the zero value when the leadership ends. Both are

@@ -1,6 +1,7 @@
 package transactions
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -42,7 +43,7 @@ type Service struct {
 func NewService(opts *Options) *Service {
 	s := new(Service)
 	s.Set = host.NewSet(host.Kind{
-		Class: class, Topic: handlers.TransactionsTopic, TopicPartitions: opts.TopicPartitions,
+		Class: class, Topic: handlers.TransactionsTopic, TopicPartitions: cmp.Or(opts.TopicPartitions, 50), KeyType: 1,
 		LogActor: "transactionlog", Log: statelog.Options{Certain: true}, Protocol: requests,
 		Methods: map[string]host.Method{methodCoordinate: host.NewMethod(s.coordinate), methodMark: host.NewMethod(s.marked)},
 		Props:   func(partition host.Options) (runtime.Props, error) { return s.props(*opts, partition) },

@@ -53,7 +53,7 @@ func (h *Handler) createTopics(r *conn.Request, req kmsg.Request) kmsg.Response 
 
 func (h *Handler) createRequested(create func(*topicSpec) itemResult, t *kmsg.CreateTopicsRequestTopic) itemResult {
 	spec := topicSpec{name: t.Topic, partitions: t.NumPartitions, factor: t.ReplicationFactor, configs: map[string]*string{}}
-	if isInternal(t.Topic) && h.opts.Metadata.Image().Topic(t.Topic) == nil {
+	if h.isInternal(t.Topic) && h.opts.Metadata.Image().Topic(t.Topic) == nil {
 		return rejection(kerr.InvalidTopicException, "Topic '%s' is internal. The cluster creates it automatically.", t.Topic)
 	}
 	if len(t.ReplicaAssignment) > 0 {

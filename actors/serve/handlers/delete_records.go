@@ -110,7 +110,7 @@ func (c trims) collect(ctx context.Context, n int) map[int]commit.Result {
 // trim proposes the new log start offset of one partition, or returns an error.
 func (h *Handler) trim(image *metafsm.Image, topic string, index int32, offset int64, timeout time.Duration, op *trim) *kerr.Error {
 	t := image.Topic(topic)
-	if isInternal(topic) {
+	if h.isInternal(topic) {
 		return kerr.InvalidTopicException
 	}
 	hd, _, l, kerror := h.find(t, index)

@@ -119,7 +119,7 @@ func (h *Handler) deleteTopic(ctx context.Context, d *deletion, unconfirmed erro
 		return rejection(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
 	case !byName && !byID:
 		return rejection(kerr.InvalidRequest, "Neither topic name nor id were specified.")
-	case byName && isInternal(*d.Topic), d.topic != nil && isInternal(d.topic.Name):
+	case byName && h.isInternal(*d.Topic), d.topic != nil && h.isInternal(d.topic.Name):
 		res := rejection(kerr.InvalidTopicException, "Internal topics cannot be deleted.")
 		res.topic = d.byID()
 		return res

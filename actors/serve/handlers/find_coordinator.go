@@ -18,11 +18,12 @@ const (
 	transactionCoordinator = 1
 )
 
-// coordinatorTopics are the topics that store the coordinators' state.
-var coordinatorTopics = map[int8]string{groupCoordinator: OffsetsTopic, transactionCoordinator: TransactionsTopic}
-
-// TransactionsPartitions is the number of partitions of __transaction_state.
-const TransactionsPartitions = 50
+// CoordinatorTopic is the internal topic of a kind of coordinator. The first FindCoordinator
+// request for that kind creates it.
+type CoordinatorTopic struct {
+	Name       string
+	Partitions int32
+}
 
 // findCoordinator serves FindCoordinator for groups and transactions. Like Metadata, it waits for a
 // leader election in progress, because clients quickly give up on a dead coordinator.
@@ -38,7 +39,7 @@ func (h *Handler) findCoordinator(r *conn.Request, req kmsg.Request) {
 	keys, hidden := splitIf(keys, func(key *string) bool { return a.mayFind(q.CoordinatorType, *key) })
 	unsettled := func() bool {
 		image := h.opts.Metadata.Image()
-		t := image.Topic(coordinatorTopics[q.CoordinatorType])
+		t := image.Topic(h.opts.Config.CoordinatorTopics[q.CoordinatorType].Name)
 		for _, key := range keys {
 			if t != nil && h.settling(image, coordinatorPartition(t, key)) {
 				return true
@@ -111,7 +112,8 @@ func (h *Handler) coordinatorOf(ctx context.Context, r *conn.Request, key string
 		refuseCoordinator(&c, h.count(kerr.ClusterAuthorizationFailed), noTransactions)
 		return c
 	}
-	name, known := coordinatorTopics[kind]
+	topic, known := h.opts.Config.CoordinatorTopics[kind]
+	name := topic.Name
 	if !known || key == "" && kind == transactionCoordinator {
 		refuseCoordinator(&c, h.count(kerr.InvalidRequest), "Coordinator type %d or key '%s' is not supported.", kind, key)
 		return c
@@ -120,11 +122,8 @@ func (h *Handler) coordinatorOf(ctx context.Context, r *conn.Request, key string
 	t := image.Topic(name)
 	if t == nil {
 		spec := &topicSpec{
-			name: name, partitions: h.opts.Config.OffsetsPartitions, factor: -1, internal: true,
+			name: name, partitions: topic.Partitions, factor: -1, internal: true,
 			configs: map[string]*string{"cleanup.policy": new("compact"), "compression.type": new("producer"), "segment.bytes": new("16777216")},
-		}
-		if kind == transactionCoordinator {
-			spec.partitions = TransactionsPartitions
 		}
 		res := h.createTopic(ctx, spec, false)
 		h.opts.Audit.AutoCreated(r, name, res.err)

@@ -54,7 +54,7 @@ type Config struct {
 	MaxLevel          uint32 // highest level that this node supports
 	AutoCreateTopics  bool
 	DefaultPartitions int32
-	OffsetsPartitions int32 // of __consumer_offsets
+	CoordinatorTopics map[int8]CoordinatorTopic // by FindCoordinator key type
 	Placement         placement.Params
 	FetchBytesMax     int // hard cap of one fetch response
 	// ResponseBytes is the memory for the records of all unsent fetch responses. Responses shrink

@@ -76,7 +76,10 @@ func newTestNodeAt(t *testing.T, level uint32, acls ...authz.ACL) *testNode {
 	authorizer, err := authz.New([]string{"User:admin"}, false)
 	require.NoError(t, err)
 	n.h = New(Options{
-		Config:   Config{BrokerID: 99, AutoCreateTopics: true, DefaultPartitions: 1, OffsetsPartitions: 1, FetchBytesMax: 1 << 20, ResponseBytes: 1 << 20},
+		Config: Config{
+			BrokerID: 99, AutoCreateTopics: true, DefaultPartitions: 1, FetchBytesMax: 1 << 20, ResponseBytes: 1 << 20,
+			CoordinatorTopics: map[int8]CoordinatorTopic{groupCoordinator: {OffsetsTopic, 1}, transactionCoordinator: {TransactionsTopic, 50}},
+		},
 		Metadata: n, Partitions: new(partition.Table), Leaders: new(leaders.Table), Controller: func() int32 { return 1 },
 		Coordinators: testGroups{n}, Transactions: n, Authorizer: func() *authz.Authorizer { return authorizer },
 		Now: time.Now, Registerer: prometheus.NewRegistry(),

@@ -161,7 +161,7 @@ func (h *Handler) autoCreate(r *conn.Request, names []string) {
 		if ctx.Err() != nil {
 			return
 		}
-		if image.Topic(name) != nil || metafsm.CheckTopicName(name) != "" || isInternal(name) {
+		if image.Topic(name) != nil || metafsm.CheckTopicName(name) != "" || h.isInternal(name) {
 			continue
 		}
 		spec := topicSpec{name: name, partitions: -1, factor: -1}

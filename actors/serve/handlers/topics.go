@@ -24,7 +24,14 @@ const (
 	kafkasMetadataTopic = "__cluster_metadata"
 )
 
-func isInternal(name string) bool { return name == OffsetsTopic || name == TransactionsTopic }
+func (h *Handler) isInternal(name string) bool {
+	for _, t := range h.opts.Config.CoordinatorTopics {
+		if t.Name == name {
+			return true
+		}
+	}
+	return false
+}
 
 // topicSpec is a topic as a client requests it.
 type topicSpec struct {

@@ -8,15 +8,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 )
 
 // Goal: the admin port answers from the first moment of a start to the last one of a stop.
 // Method: ask for everything all the time; the race detector and panics tell.
 func TestAdminPortAnswersWhileTheNodeStartsAndStops(t *testing.T) {
 	t.Parallel()
-	cfg := nodeConfig(t)
-	cfg.AdminAddr = freePort(t)
+	cfg := brokertest.Config(t, brokertest.Small)
+	cfg.AdminAddr = brokertest.FreeAddr(t)
 	var asking sync.WaitGroup
 	over, answers := make(chan struct{}), make([]atomic.Int64, 6)
 	for i, path := range []string{"/ready", "/health", "/metrics", "/api/v1/cluster", "/api/v1/doctor", "/api/v1/topics"} {
@@ -35,9 +35,8 @@ func TestAdminPortAnswersWhileTheNodeStartsAndStops(t *testing.T) {
 		})
 	}
 	for range 2 {
-		b, err := broker.Start(t.Context(), cfg)
-		require.NoError(t, err)
-		closeBroker(t, b)
+		b := brokertest.StartConfig(t, cfg)
+		brokertest.Stop(t, b)
 	}
 	close(over)
 	asking.Wait()

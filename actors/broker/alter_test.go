@@ -10,36 +10,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
 
-// overridesOf returns what a topic's configuration says beyond the defaults.
-func overridesOf(ctx context.Context, t *testing.T, a *kadm.Client, topic string) map[string]string {
-	t.Helper()
-	all, err := a.DescribeTopicConfigs(ctx, topic)
-	require.NoError(t, err)
-	got, err := all.On(topic, nil)
-	require.NoError(t, err)
-	out := make(map[string]string)
-	for _, c := range got.Configs {
-		if c.Source == kmsg.ConfigSourceDynamicTopicConfig {
-			out[c.Key] = c.MaybeValue()
-		}
-	}
-	return out
-}
+	"chronik/actors/broker/brokertest"
+	"chronik/internal/tier"
+)
 
 // What was altered is read back, takes effect, and survives a restart; what is
 // refused changes nothing.
 func TestAlterConfigs(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	dir := t.TempDir()
-	b := start(t, dir)
-	c := client(t, b, kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	b := brokertest.Start(t, brokertest.InDir(dir))
+	c := brokertest.Client(t, b, kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	a := kadm.NewClient(c)
 	ms := "3600000"
-	_, err := createWithin(ctx, a, 1, 1, map[string]*string{"retention.ms": &ms}, "orders")
+	_, err := brokertest.CreateTopic(ctx, a, 1, 1, map[string]*string{"retention.ms": &ms}, "orders")
 	require.NoError(t, err)
 
 	alter := func(ops ...kadm.AlterConfig) error {
@@ -54,7 +41,7 @@ func TestAlterConfigs(t *testing.T) {
 		kadm.AlterConfig{Op: kadm.DeleteConfig, Name: "retention.ms"},
 		kadm.AlterConfig{Op: kadm.AppendConfig, Name: "cleanup.policy", Value: value("compact")},
 	))
-	require.Equal(t, map[string]string{"max.message.bytes": "1000", "cleanup.policy": "delete,compact"}, overridesOf(ctx, t, a, "orders"))
+	require.Equal(t, map[string]string{"max.message.bytes": "1000", "cleanup.policy": "delete,compact"}, brokertest.TopicOverrides(ctx, t, a, "orders"))
 	require.ErrorIs(t, c.ProduceSync(ctx, &kgo.Record{Key: []byte("k"), Value: make([]byte, 2000)}).FirstErr(), kerr.MessageTooLarge)
 
 	for name, ops := range map[string][]kadm.AlterConfig{
@@ -92,30 +79,30 @@ func TestAlterConfigs(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, brokers[0].Err)
 	}
-	require.Equal(t, map[string]string{"max.message.bytes": "1000", "cleanup.policy": "delete,compact"}, overridesOf(ctx, t, a, "orders"))
+	require.Equal(t, map[string]string{"max.message.bytes": "1000", "cleanup.policy": "delete,compact"}, brokertest.TopicOverrides(ctx, t, a, "orders"))
 
 	// AlterConfigs replaces everything.
 	state, err := a.AlterTopicConfigsState(ctx, []kadm.AlterConfig{{Name: "segment.bytes", Value: value("2000000")}}, "orders")
 	require.NoError(t, err)
 	require.NoError(t, state[0].Err)
-	require.Equal(t, map[string]string{"segment.bytes": "2000000"}, overridesOf(ctx, t, a, "orders"))
+	require.Equal(t, map[string]string{"segment.bytes": "2000000"}, brokertest.TopicOverrides(ctx, t, a, "orders"))
 	c.Close()
 	require.NoError(t, b.Close(ctx))
 
-	b = start(t, dir)
+	b = brokertest.Start(t, brokertest.InDir(dir))
 	defer func() { require.NoError(t, b.Close(context.Background())) }()
-	require.Equal(t, map[string]string{"segment.bytes": "2000000"}, overridesOf(ctx, t, kadm.NewClient(client(t, b)), "orders"))
+	require.Equal(t, map[string]string{"segment.bytes": "2000000"}, brokertest.TopicOverrides(ctx, t, kadm.NewClient(brokertest.Client(t, b)), "orders"))
 }
 
 // A broker's rates are set while it runs, shown, kept over a restart and cleared, and
 // what holds for a broker is found under Kafka's names.
 func TestConfigureBroker(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	dir := t.TempDir()
-	b := start(t, dir)
-	a := kadm.NewClient(client(t, b))
+	b := brokertest.Start(t, brokertest.InDir(dir))
+	a := kadm.NewClient(brokertest.Client(t, b))
 	const rate = "leader.replication.throttled.rate"
 	alter := func(op kadm.AlterConfig) error {
 		res, err := a.AlterBrokerConfigs(ctx, []kadm.AlterConfig{op}, 1)
@@ -138,9 +125,9 @@ func TestConfigureBroker(t *testing.T) {
 	require.ErrorIs(t, alter(kadm.AlterConfig{Name: "listeners", Value: value("PLAINTEXT://:1")}), kerr.InvalidRequest)
 	require.NoError(t, b.Close(ctx))
 
-	b = start(t, dir)
+	b = brokertest.Start(t, brokertest.InDir(dir))
 	defer func() { require.NoError(t, b.Close(context.Background())) }()
-	a = kadm.NewClient(client(t, b))
+	a = kadm.NewClient(brokertest.Client(t, b))
 	now := configs()
 	require.Equal(t, "5000", now[rate].MaybeValue())
 	require.Equal(t, kmsg.ConfigSourceDynamicBrokerConfig, now[rate].Source)
@@ -162,16 +149,16 @@ func TestConfigureBroker(t *testing.T) {
 // on behind them; impossible requests change nothing.
 func TestDeleteRecords(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	dir := t.TempDir()
-	b := start(t, dir)
-	c := client(t, b, kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	b := brokertest.Start(t, brokertest.InDir(dir))
+	c := brokertest.Client(t, b, kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	a := kadm.NewClient(c)
-	_, err := createWithin(ctx, a, 2, 1, nil, "orders")
+	_, err := brokertest.CreateTopic(ctx, a, 2, 1, nil, "orders")
 	require.NoError(t, err)
 	compact := "compact"
-	_, err = createWithin(ctx, a, 1, 1, map[string]*string{"cleanup.policy": &compact}, "compacted")
+	_, err = brokertest.CreateTopic(ctx, a, 1, 1, map[string]*string{"cleanup.policy": &compact}, "compacted")
 	require.NoError(t, err)
 	for i := range 20 {
 		require.NoError(t, c.ProduceSync(ctx, &kgo.Record{Partition: int32(i % 2), Value: []byte{byte(i)}}).FirstErr())
@@ -213,9 +200,9 @@ func TestDeleteRecords(t *testing.T) {
 	c.Close()
 	require.NoError(t, b.Close(ctx))
 
-	b = start(t, dir)
+	b = brokertest.Start(t, brokertest.InDir(dir))
 	defer func() { require.NoError(t, b.Close(context.Background())) }()
-	c = client(t, b, kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	c = brokertest.Client(t, b, kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	next := &kgo.Record{Partition: 1, Value: []byte{99}}
 	require.NoError(t, c.ProduceSync(ctx, next).FirstErr())

@@ -7,6 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/actors/broker/brokertest"
+	"chronik/internal/tier"
 )
 
 // Goal: an operator tells what the cluster fails from what clients do wrong. Method: a
@@ -14,10 +17,10 @@ import (
 // name, and no request as failed.
 func TestErrorsOfClientsAreNoFailuresOfTheCluster(t *testing.T) {
 	t.Parallel()
-	b := start(t, t.TempDir())
+	b := brokertest.Start(t)
 	defer func() { require.NoError(t, b.Close(context.Background())) }()
-	cl := client(t, b)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	cl := brokertest.Client(t, b)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 
 	beat := kmsg.NewPtrHeartbeatRequest()
@@ -30,10 +33,10 @@ func TestErrorsOfClientsAreNoFailuresOfTheCluster(t *testing.T) {
 	_, err = meta.RequestWith(ctx, cl)
 	require.NoError(t, err)
 
-	require.Equal(t, 1.0, metric(t, b, `chronik_kafka_errors_total{error="UNKNOWN_MEMBER_ID"}`))
-	require.Equal(t, 1.0, metric(t, b, `chronik_kafka_errors_total{error="UNKNOWN_TOPIC_OR_PARTITION"}`))
-	require.Zero(t, metric(t, b, `chronik_kafka_errors_total{error="NOT_LEADER_FOR_PARTITION"}`), "there from the start")
+	require.Equal(t, 1.0, brokertest.Metric(t, b, `chronik_kafka_errors_total{error="UNKNOWN_MEMBER_ID"}`))
+	require.Equal(t, 1.0, brokertest.Metric(t, b, `chronik_kafka_errors_total{error="UNKNOWN_TOPIC_OR_PARTITION"}`))
+	require.Zero(t, brokertest.Metric(t, b, `chronik_kafka_errors_total{error="NOT_LEADER_FOR_PARTITION"}`), "there from the start")
 	for _, api := range []string{"Heartbeat", "Metadata"} {
-		require.Zero(t, metric(t, b, `chronik_kafka_failed_requests_total{api="`+api+`"}`))
+		require.Zero(t, brokertest.Metric(t, b, `chronik_kafka_failed_requests_total{api="`+api+`"}`))
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/actors/chaos"
 	"chronik/actors/serve/handlers"
 	"chronik/internal/tier"
@@ -36,7 +37,7 @@ func anyRequest(t *testing.T, api *handlers.API) kmsg.Request {
 		require.NoError(t, builder.Append(time.Now().UnixMilli(), nil, []byte("v")))
 		one, err := builder.Build()
 		require.NoError(t, err)
-		q = produceRequest("t", map[int32][]byte{0: one})
+		q = brokertest.ProduceRequest("t", map[int32][]byte{0: one})
 		q.TimeoutMillis = 1000
 		return q
 	case *kmsg.FetchRequest:
@@ -48,13 +49,13 @@ func anyRequest(t *testing.T, api *handlers.API) kmsg.Request {
 }
 
 // findCoordinators returns once the group and the transactional id "t" have their coordinators.
-func findCoordinators(t *testing.T, r *raw) {
+func findCoordinators(t *testing.T, r *brokertest.Conn) {
 	t.Helper()
 	for kind := range int8(2) {
 		find := kmsg.NewPtrFindCoordinatorRequest()
 		find.CoordinatorKey, find.CoordinatorType = "t", kind
 		find.SetVersion(3)
-		eventually(t, func() bool { return ask[*kmsg.FindCoordinatorResponse](r, find).ErrorCode == 0 })
+		brokertest.Eventually(t, func() bool { return brokertest.Request[*kmsg.FindCoordinatorResponse](r, find).ErrorCode == 0 })
 	}
 }
 
@@ -67,32 +68,32 @@ func TestEveryRequestIsAnsweredWhileActorsHang(t *testing.T) {
 	for _, targets := range [][]string{{"partition", "coordinator"}, {"commit", "transactions"}, {"*"}} { // the last are all that there is one of
 		t.Run(strings.Join(targets, " and "), func(t *testing.T) {
 			t.Parallel()
-			b := startOn(t, vfs.NewMem(1), func(cfg *broker.Config) { cfg.Chaos, cfg.GroupRebalanceDelay = true, -1 })
-			defer closeBroker(t, b)
-			r := dial(t, b)
-			create(r, newTopic("t", 1, nil), newTopic("gone", 1, nil))
+			b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.Chaos, cfg.GroupRebalanceDelay = true, -1 })
+			defer brokertest.Stop(t, b)
+			r := brokertest.Dial(t, b)
+			r.CreateTopics(brokertest.NewTopic("t", 1, nil), brokertest.NewTopic("gone", 1, nil))
 			findCoordinators(t, r)
 			for _, target := range targets {
-				inject(t, b, chaos.Request{Target: target, Fault: chaos.Stall, For: chaos.Duration(time.Hour)})
+				brokertest.InjectFault(t, b, chaos.Request{Target: target, Fault: chaos.Stall, For: chaos.Duration(time.Hour)})
 			}
 			var asking sync.WaitGroup
 			for _, api := range handlers.Table() {
 				if api.Key == protocol.SyncGroup {
 					continue // it may wait for other members, for a minute
 				}
-				r := dial(t, b)
+				r := brokertest.Dial(t, b)
 				req := anyRequest(t, &api)
 				asking.Go(func() {
-					assert.NoError(t, r.nc.SetDeadline(time.Now().Add(slowest)))
-					r.send(req)
-					_, err := r.frameOrEnd()
+					assert.NoError(t, r.TCP.SetDeadline(time.Now().Add(slowest)))
+					r.Send(req)
+					_, err := r.TryReadFrame()
 					assert.NoError(t, err, "%v", api.Key)
 				})
 			}
 			asking.Wait()
-			status, body := askAdmin(t, b, "DELETE", "/api/v1/chaos/faults", nil)
+			status, body := brokertest.HTTP(t, b, "DELETE", "/api/v1/chaos/faults", nil)
 			require.Equal(t, 200, status, body)
-			eventually(t, func() bool { return b.HeldRequestBytes() == 0 })
+			brokertest.Eventually(t, func() bool { return brokertest.Inspect(b).HeldRequestBytes() == 0 })
 		})
 	}
 }

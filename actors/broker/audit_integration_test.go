@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/actors/serve/audit"
 	"chronik/cluster/authz"
 	"chronik/wal/vfs"
@@ -44,7 +45,7 @@ func TestAuditHasImplicitAndPartialChanges(t *testing.T) {
 		Type: anyTopic, Pattern: kmsg.ACLResourcePatternTypeLiteral, Name: "mine", Principal: "User:ANONYMOUS", Host: "*",
 		Operation: kmsg.ACLOperationDelete, Permission: kmsg.ACLPermissionTypeAllow,
 	})
-	ask[kmsg.Response](a.anon, &kmsg.DeleteTopicsRequest{Version: 4, TopicNames: []string{"mine", "theirs"}, TimeoutMillis: 30_000})
+	brokertest.Request[kmsg.Response](a.anon, &kmsg.DeleteTopicsRequest{Version: 4, TopicNames: []string{"mine", "theirs"}, TimeoutMillis: 30_000})
 	require.ElementsMatch(t, []string{`ANONYMOUS ["mine"] change done`, `ANONYMOUS ["theirs"] rejected denied`}, []string{told("DeleteTopics"), told("DeleteTopics")})
 }
 
@@ -53,7 +54,7 @@ func TestAuditInDataDirectory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for _, enabled := range []bool{true, false, true} {
-		closeBroker(t, startOn(t, vfs.OS(), func(cfg *broker.Config) { cfg.DataDir, cfg.Audit.Enabled = dir, enabled }))
+		brokertest.Stop(t, brokertest.Start(t, brokertest.OnFS(vfs.OS()), func(cfg *broker.Config) { cfg.DataDir, cfg.Audit.Enabled = dir, enabled }))
 	}
 	raw, err := os.ReadFile(filepath.Join(dir, broker.AuditDir, "audit.log"))
 	require.NoError(t, err)

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/actors/serve/audit"
 )
 
@@ -25,7 +26,7 @@ func TestAuditHasAuthentications(t *testing.T) {
 	t.Parallel()
 	const wrong = "wrong-secret"
 	path := filepath.Join(t.TempDir(), "audit.log")
-	a := &audited{path: path, guarded: startGuarded(t, func(cfg *broker.Config) { cfg.AuditLog, cfg.AdminAccess.Login = path, true })}
+	a := &audited{path: path, aclNode: startACLNode(t, func(cfg *broker.Config) { cfg.AuditLog, cfg.AdminAccess.Login = path, true })}
 	told := func(via audit.Channel) string {
 		e := a.next(string(via))
 		return fmt.Sprintf("%s/%s %s %s", e.User, e.Claimed, e.Mechanism, e.Outcome)
@@ -36,7 +37,7 @@ func TestAuditHasAuthentications(t *testing.T) {
 		"/admin SCRAM-SHA-256 denied": scram.Auth{User: "admin", Pass: wrong}.AsSha256Mechanism(),
 		"/bob PLAIN denied":           plain.Auth{User: "bob", Pass: wrong}.AsMechanism(),
 	} {
-		c, err := newClient(kgo.SeedBrokers(a.b.Addrs().Listeners[1].Addr), kgo.SASL(mechanism))
+		c, err := brokertest.NewClient(kgo.SeedBrokers(a.b.Addrs().Listeners[1].Addr), kgo.SASL(mechanism))
 		require.NoError(t, err)
 		err = c.Ping(t.Context())
 		c.Close()

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/actors/serve/audit"
 	"chronik/actors/serve/handlers"
 	"chronik/cluster/authz"
@@ -25,7 +26,7 @@ import (
 
 // audited is a node with ACLs and an audit log.
 type audited struct {
-	*guarded
+	*aclNode
 	path string
 	read int // lines that were looked at
 }
@@ -33,13 +34,13 @@ type audited struct {
 func startAudited(t *testing.T) *audited {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "audit.log")
-	return &audited{guarded: startGuarded(t, func(cfg *broker.Config) { cfg.AuditLog = path }), path: path}
+	return &audited{aclNode: startACLNode(t, func(cfg *broker.Config) { cfg.AuditLog = path }), path: path}
 }
 
 // next waits for the next line about a request, and returns it.
 func (a *audited) next(request string) (e audit.Event) {
 	a.t.Helper()
-	eventually(a.t, func() bool {
+	brokertest.Eventually(a.t, func() bool {
 		raw, err := os.ReadFile(a.path)
 		require.NoError(a.t, err)
 		lines := bytes.Split(raw, []byte("\n"))
@@ -69,13 +70,13 @@ func TestAuditHasEveryRefusal(t *testing.T) {
 		version := max(handlers.Table()[i].Min, c.min)
 		req := c.make(version, fmt.Sprint("name", n), id) // a repeated denial would be aggregated
 		req.SetVersion(version)
-		require.NoError(t, a.anon.nc.SetDeadline(time.Now().Add(patience)))
-		ask[kmsg.Response](a.anon, req)
+		require.NoError(t, a.anon.TCP.SetDeadline(time.Now().Add(tier.Timeout)))
+		brokertest.Request[kmsg.Response](a.anon, req)
 		require.Contains(t, a.next(c.api.String()).Result, "AUTHORIZATION_FAILED", "%v", c.api)
 	}
 	long := fetchAs(4, strings.Repeat("x", 5000), id, -1)
 	long.SetVersion(4)
-	ask[kmsg.Response](a.anon, long)
+	brokertest.Request[kmsg.Response](a.anon, long)
 	e := a.next("Fetch")
 	require.Regexp(t, "^read topic:x+…$", e.What[0])
 	require.Less(t, len(e.What[0]), 600)
@@ -113,7 +114,7 @@ func TestAuditSaysWhatWasChanged(t *testing.T) {
 		Type: kmsg.ACLResourceTypeCluster, Pattern: kmsg.ACLResourcePatternTypeLiteral, Name: authz.ClusterName, Principal: "User:ANONYMOUS", Host: "*",
 		Operation: kmsg.ACLOperationAlter, Permission: kmsg.ACLPermissionTypeAllow,
 	})
-	status, _ := askAdmin(t, a.b, http.MethodPost, "/api/v1/cluster/undrain", map[string]string{"node": "1"})
+	status, _ := brokertest.HTTP(t, a.b, http.MethodPost, "/api/v1/cluster/undrain", map[string]string{"node": "1"})
 	require.Equal(t, http.StatusOK, status)
 	require.Equal(t, []string{`{"node":"1"}`}, a.next("POST /api/v1/cluster/undrain").What)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/broker/brokertest"
 	"chronik/cluster/entry"
 	"chronik/internal/tier"
 	"chronik/protocol/batch"
@@ -20,12 +21,12 @@ import (
 // batch beside it in the same request is written, and the connection goes on.
 func TestBadBatchIsRefusedAlone(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	create(r, newTopic("t", 2, map[string]string{"max.message.bytes": "1000"}))
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopics(brokertest.NewTopic("t", 2, map[string]string{"max.message.bytes": "1000"}))
 	changed := func(change func(batch.Batch), fixCRC bool) []byte {
-		x := batch.Batch(records("one", "two"))
+		x := batch.Batch(brokertest.Batch("one", "two"))
 		change(x)
 		if fixCRC {
 			x.UpdateCRC()
@@ -47,16 +48,16 @@ func TestBadBatchIsRefusedAlone(t *testing.T) {
 		{"magic 0", legacy(0), kerr.InvalidRecord},
 		{"magic 1", legacy(1), kerr.InvalidRecord},
 		{"magic 3", changed(func(x batch.Batch) { x[16] = 3 }, false), kerr.CorruptMessage},
-		{"record too long", records(strings.Repeat("x", 2000)), kerr.MessageTooLarge},
+		{"record too long", brokertest.Batch(strings.Repeat("x", 2000)), kerr.MessageTooLarge},
 		{"count too high", changed(func(x batch.Batch) { x[60] = 200 }, true), kerr.InvalidRecord},
-		{"cut in the middle", records("one")[:65], kerr.InvalidRecord},
-		{"two batches", append(records("one"), records("two")...), kerr.InvalidRecord},
+		{"cut in the middle", brokertest.Batch("one")[:65], kerr.InvalidRecord},
+		{"two batches", append(brokertest.Batch("one"), brokertest.Batch("two")...), kerr.InvalidRecord},
 		{"unknown codec", changed(func(x batch.Batch) { x[22] = 7 }, true), nil},
 		{"gzip that is none", changed(func(x batch.Batch) { x[22] = 1 }, true), nil},
 		{"no bytes", []byte{}, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			resp := ask[*kmsg.ProduceResponse](r, produceRequest("t", map[int32][]byte{0: c.records, 1: records("good")}))
+			resp := brokertest.Request[*kmsg.ProduceResponse](r, brokertest.ProduceRequest("t", map[int32][]byte{0: c.records, 1: brokertest.Batch("good")}))
 			for i := range resp.Topics[0].Partitions {
 				p := &resp.Topics[0].Partitions[i]
 				if p.Partition == 1 {
@@ -67,7 +68,7 @@ func TestBadBatchIsRefusedAlone(t *testing.T) {
 				}
 				require.NotZero(t, p.ErrorCode)
 				require.EqualValues(t, -1, p.BaseOffset)
-				require.NotEmpty(t, producedOf(p).ErrorMessage)
+				require.NotEmpty(t, brokertest.ProduceResultOf(p).ErrorMessage)
 				if c.want != nil {
 					require.Equal(t, c.want, kerr.ErrorForCode(p.ErrorCode))
 				} else {
@@ -76,37 +77,37 @@ func TestBadBatchIsRefusedAlone(t *testing.T) {
 			}
 		})
 	}
-	require.Zero(t, fetchOne(r, "t", 0, 0, 0).HighWatermark, "nothing bad was written")
-	require.Equal(t, next, fetchOne(r, "t", 1, 0, 0).HighWatermark)
+	require.Zero(t, r.Fetch("t", 0, 0, 0).HighWatermark, "nothing bad was written")
+	require.Equal(t, next, r.Fetch("t", 1, 0, 0).HighWatermark)
 }
 
 // What does not exist is named so, and the rest of the connection's requests
 // are served.
 func TestUnknownPlacesAndOffsets(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
-	require.Zero(t, produceOne(r, "t", 0, records("a", "b", "c")).ErrorCode)
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
+	require.Zero(t, r.Produce("t", 0, brokertest.Batch("a", "b", "c")).ErrorCode)
 	for _, c := range []struct {
 		topic     string
 		partition int32
 	}{{"nowhere", 0}, {"t", 1}, {"t", -1}, {"t", math.MaxInt32}, {"t", math.MinInt32}, {"", 0}, {strings.Repeat("x", 300), 0}} {
-		require.Equal(t, kerr.UnknownTopicOrPartition.Code, produceOne(r, c.topic, c.partition, records("x")).ErrorCode, "produce to %v", c)
-		require.Equal(t, kerr.UnknownTopicOrPartition.Code, fetchOne(r, c.topic, c.partition, 0, 0).ErrorCode, "fetch from %v", c)
+		require.Equal(t, kerr.UnknownTopicOrPartition.Code, r.Produce(c.topic, c.partition, brokertest.Batch("x")).ErrorCode, "produce to %v", c)
+		require.Equal(t, kerr.UnknownTopicOrPartition.Code, r.Fetch(c.topic, c.partition, 0, 0).ErrorCode, "fetch from %v", c)
 	}
 	for _, offset := range []int64{-1, -2, 4, math.MaxInt64, math.MinInt64} {
-		got := fetchOne(r, "t", 0, offset, 0)
+		got := r.Fetch("t", 0, offset, 0)
 		require.Equal(t, kerr.OffsetOutOfRange.Code, got.ErrorCode, "offset %d", offset)
 		require.Empty(t, got.RecordBatches)
 	}
-	require.NotEmpty(t, fetchOne(r, "t", 0, 2, 0).RecordBatches)
-	require.Zero(t, fetchOne(r, "t", 0, 3, 0).ErrorCode, "the end is no error")
+	require.NotEmpty(t, r.Fetch("t", 0, 2, 0).RecordBatches)
+	require.Zero(t, r.Fetch("t", 0, 3, 0).ErrorCode, "the end is no error")
 
-	req := produceRequest("t", map[int32][]byte{0: records("x")})
+	req := brokertest.ProduceRequest("t", map[int32][]byte{0: brokertest.Batch("x")})
 	req.Acks = 2
-	resp := ask[*kmsg.ProduceResponse](r, req)
+	resp := brokertest.Request[*kmsg.ProduceResponse](r, req)
 	require.Equal(t, kerr.InvalidRequiredAcks.Code, resp.Topics[0].Partitions[0].ErrorCode)
 
 	list := kmsg.NewPtrListOffsetsRequest()
@@ -119,7 +120,7 @@ func TestUnknownPlacesAndOffsets(t *testing.T) {
 		lt.Partitions = append(lt.Partitions, lp)
 	}
 	list.Topics = append(list.Topics, lt)
-	listed := ask[*kmsg.ListOffsetsResponse](r, list).Topics[0].Partitions
+	listed := brokertest.Request[*kmsg.ListOffsetsResponse](r, list).Topics[0].Partitions
 	require.Zero(t, listed[0].ErrorCode)
 	require.EqualValues(t, 3, listed[0].Offset)
 	require.Equal(t, kerr.UnknownTopicOrPartition.Code, listed[1].ErrorCode)
@@ -129,40 +130,40 @@ func TestUnknownPlacesAndOffsets(t *testing.T) {
 // request are created.
 func TestBadTopicIsRefusedAlone(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
 	cases := []struct {
 		topic kmsg.CreateTopicsRequestTopic
 		want  *kerr.Error
 	}{
-		{newTopic("", 1, nil), kerr.InvalidTopicException},
-		{newTopic(".", 1, nil), kerr.InvalidTopicException},
-		{newTopic("..", 1, nil), kerr.InvalidTopicException},
-		{newTopic("a b", 1, nil), kerr.InvalidTopicException},
-		{newTopic("a/b", 1, nil), kerr.InvalidTopicException},
-		{newTopic("ä", 1, nil), kerr.InvalidTopicException},
-		{newTopic("a\x00b", 1, nil), kerr.InvalidTopicException},
-		{newTopic(strings.Repeat("x", 250), 1, nil), kerr.InvalidTopicException},
-		{newTopic("zero", 0, nil), kerr.InvalidPartitions},
-		{newTopic("negative", -2, nil), kerr.InvalidPartitions},
-		{newTopic("unknown-config", 1, map[string]string{"no.such.key": "1"}), kerr.InvalidConfig},
-		{newTopic("bad-number", 1, map[string]string{"retention.ms": "soon"}), kerr.InvalidConfig},
-		{newTopic("bad-range", 1, map[string]string{"max.message.bytes": "-5"}), kerr.InvalidConfig},
-		{newTopic("bad-choice", 1, map[string]string{"cleanup.policy": "shred"}), kerr.InvalidConfig},
-		{newTopic("good", 1, map[string]string{"retention.ms": "1000"}), nil},
+		{brokertest.NewTopic("", 1, nil), kerr.InvalidTopicException},
+		{brokertest.NewTopic(".", 1, nil), kerr.InvalidTopicException},
+		{brokertest.NewTopic("..", 1, nil), kerr.InvalidTopicException},
+		{brokertest.NewTopic("a b", 1, nil), kerr.InvalidTopicException},
+		{brokertest.NewTopic("a/b", 1, nil), kerr.InvalidTopicException},
+		{brokertest.NewTopic("ä", 1, nil), kerr.InvalidTopicException},
+		{brokertest.NewTopic("a\x00b", 1, nil), kerr.InvalidTopicException},
+		{brokertest.NewTopic(strings.Repeat("x", 250), 1, nil), kerr.InvalidTopicException},
+		{brokertest.NewTopic("zero", 0, nil), kerr.InvalidPartitions},
+		{brokertest.NewTopic("negative", -2, nil), kerr.InvalidPartitions},
+		{brokertest.NewTopic("unknown-config", 1, map[string]string{"no.such.key": "1"}), kerr.InvalidConfig},
+		{brokertest.NewTopic("bad-number", 1, map[string]string{"retention.ms": "soon"}), kerr.InvalidConfig},
+		{brokertest.NewTopic("bad-range", 1, map[string]string{"max.message.bytes": "-5"}), kerr.InvalidConfig},
+		{brokertest.NewTopic("bad-choice", 1, map[string]string{"cleanup.policy": "shred"}), kerr.InvalidConfig},
+		{brokertest.NewTopic("good", 1, map[string]string{"retention.ms": "1000"}), nil},
 	}
-	many := newTopic("many-replicas", 1, nil)
+	many := brokertest.NewTopic("many-replicas", 1, nil)
 	many.ReplicationFactor = 7
 	cases = append(cases, struct {
 		topic kmsg.CreateTopicsRequestTopic
 		want  *kerr.Error
 	}{many, kerr.InvalidReplicationFactor})
-	req := createTopics(5)
+	req := brokertest.CreateTopicsRequest(5)
 	for _, c := range cases {
 		req.Topics = append(req.Topics, c.topic)
 	}
-	resp := ask[*kmsg.CreateTopicsResponse](r, req)
+	resp := brokertest.Request[*kmsg.CreateTopicsResponse](r, req)
 	require.Len(t, resp.Topics, len(cases))
 	for i, c := range cases {
 		got := resp.Topics[i]
@@ -175,10 +176,10 @@ func TestBadTopicIsRefusedAlone(t *testing.T) {
 		require.NotNil(t, got.ErrorMessage, "topic %q", got.Topic)
 		require.NotEmpty(t, *got.ErrorMessage, "topic %q", got.Topic)
 	}
-	require.Zero(t, produceOne(r, "good", 0, records("x")).ErrorCode)
-	again := ask[*kmsg.CreateTopicsResponse](r, createTopics(5, newTopic("good", 1, nil)))
+	require.Zero(t, r.Produce("good", 0, brokertest.Batch("x")).ErrorCode)
+	again := brokertest.Request[*kmsg.CreateTopicsResponse](r, brokertest.CreateTopicsRequest(5, brokertest.NewTopic("good", 1, nil)))
 	require.Equal(t, kerr.TopicAlreadyExists.Code, again.Topics[0].ErrorCode)
-	twice := ask[*kmsg.CreateTopicsResponse](r, createTopics(5, newTopic("twice", 1, nil), newTopic("twice", 1, nil)))
+	twice := brokertest.Request[*kmsg.CreateTopicsResponse](r, brokertest.CreateTopicsRequest(5, brokertest.NewTopic("twice", 1, nil), brokertest.NewTopic("twice", 1, nil)))
 	for _, topic := range twice.Topics {
 		require.Equal(t, kerr.InvalidRequest.Code, topic.ErrorCode)
 	}
@@ -190,13 +191,13 @@ func TestBadTopicIsRefusedAlone(t *testing.T) {
 func TestBatchThatGrowsTooLongIsRefused(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "good", nil)
-	createTopic(t, r, "none", map[string]string{"max.message.bytes": "0"})
-	createTopic(t, r, "plain", map[string]string{"compression.type": "uncompressed"})
-	createTopic(t, r, "vast", map[string]string{"compression.type": "uncompressed", "max.message.bytes": "67108864"})
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("good", nil)
+	r.CreateTopic("none", map[string]string{"max.message.bytes": "0"})
+	r.CreateTopic("plain", map[string]string{"compression.type": "uncompressed"})
+	r.CreateTopic("vast", map[string]string{"compression.type": "uncompressed", "max.message.bytes": "67108864"})
 	const limit = 1048588 // the default of max.message.bytes
 	for _, c := range []struct {
 		topic string
@@ -211,13 +212,13 @@ func TestBatchThatGrowsTooLongIsRefused(t *testing.T) {
 		{"vast", batch.Zstd, entry.MaxBatchBytes + 1, kerr.MessageTooLarge},
 		{"vast", batch.None, 64 << 20, kerr.MessageTooLarge},
 	} {
-		got := produceOne(r, c.topic, 0, batchOf(t, c.codec, c.bytes))
+		got := r.Produce(c.topic, 0, batchOf(t, c.codec, c.bytes))
 		want := int16(0)
 		if c.want != nil {
 			want = c.want.Code
 		}
 		require.Equal(t, want, got.ErrorCode, "%+v: %s", c, got.ErrorMessage)
-		require.Zero(t, produceOne(r, "good", 0, records("x")).ErrorCode)
+		require.Zero(t, r.Produce("good", 0, brokertest.Batch("x")).ErrorCode)
 	}
 }
 

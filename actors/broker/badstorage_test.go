@@ -20,27 +20,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
-
-func startFails(t *testing.T, cfg broker.Config) error {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	cfg.Logger = zerolog.Nop()
-	for _, addr := range []*string{&cfg.KafkaAddr, &cfg.AdminAddr, &cfg.RaftAddr, &cfg.GossipAddr} {
-		if *addr == "" {
-			*addr = "127.0.0.1:0"
-		}
-	}
-	b, err := broker.Start(ctx, cfg)
-	if err == nil {
-		closeBroker(t, b)
-	}
-	require.Error(t, err)
-	return err
-}
 
 // A second node on the same directory is refused; the first one goes on.
 func TestSecondStartIsRefused(t *testing.T) {
@@ -48,15 +31,15 @@ func TestSecondStartIsRefused(t *testing.T) {
 	for name, fsys := range map[string]vfs.FS{"disk": vfs.OS(), "memory": vfs.NewMem(1)} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			b := startOn(t, fsys, func(cfg *broker.Config) { cfg.DataDir = dir })
-			w := newWitness(t, b)
-			err := startFails(t, broker.Config{DataDir: dir, FS: fsys})
+			b := brokertest.Start(t, brokertest.OnFS(fsys), func(cfg *broker.Config) { cfg.DataDir = dir })
+			w := brokertest.NewCanary(t, b)
+			err := brokertest.StartError(t, broker.Config{DataDir: dir, FS: fsys})
 			require.ErrorIs(t, err, broker.ErrDataDirInUse)
 			require.ErrorContains(t, err, dir)
-			w.serves()
-			closeBroker(t, b)
-			b = startOn(t, fsys, func(cfg *broker.Config) { cfg.DataDir = dir })
-			closeBroker(t, b)
+			w.Check()
+			brokertest.Stop(t, b)
+			b = brokertest.Start(t, brokertest.OnFS(fsys), func(cfg *broker.Config) { cfg.DataDir = dir })
+			brokertest.Stop(t, b)
 		})
 	}
 }
@@ -71,11 +54,11 @@ func TestTakenPortIsNamed(t *testing.T) {
 	disk := vfs.NewMem(1)
 	for _, cfg := range []broker.Config{{KafkaAddr: taken}, {AdminAddr: taken}, {RaftAddr: taken}, {GossipAddr: taken}} {
 		cfg.DataDir, cfg.FS = "/data", disk
-		err := startFails(t, cfg)
+		err := brokertest.StartError(t, cfg)
 		require.ErrorIs(t, err, syscall.EADDRINUSE)
 		require.ErrorContains(t, err, taken)
 	}
-	closeBroker(t, startOn(t, disk, nil))
+	brokertest.Stop(t, brokertest.Start(t, brokertest.OnFS(disk)))
 }
 
 // A directory of a newer format is refused and not changed.
@@ -83,14 +66,14 @@ func TestNewerFormatIsRefused(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	change := func(cfg *broker.Config) { cfg.DataDir = dir }
-	closeBroker(t, startOn(t, vfs.OS(), change))
+	brokertest.Stop(t, brokertest.Start(t, brokertest.OnFS(vfs.OS()), change))
 	path := filepath.Join(dir, "node.json")
 	old, err := os.ReadFile(path)
 	require.NoError(t, err)
 	newer := bytes.Replace(old, []byte(`"format": 1`), []byte(`"format": 2`), 1)
 	require.NotEqual(t, old, newer)
 	require.NoError(t, os.WriteFile(path, newer, 0o600))
-	err = startFails(t, broker.Config{DataDir: dir})
+	err = brokertest.StartError(t, broker.Config{DataDir: dir})
 	var format *broker.FormatError
 	require.ErrorAs(t, err, &format)
 	require.Equal(t, 2, format.Format)
@@ -99,7 +82,7 @@ func TestNewerFormatIsRefused(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, newer, now)
 	require.NoError(t, os.WriteFile(path, old, 0o600))
-	closeBroker(t, startOn(t, vfs.OS(), change))
+	brokertest.Stop(t, brokertest.Start(t, brokertest.OnFS(vfs.OS()), change))
 }
 
 // Settings and directories that cannot work are refused with a sentence that
@@ -127,7 +110,7 @@ func TestBadSettingsAreRefused(t *testing.T) {
 			if cfg.DataDir == "" {
 				cfg.DataDir = t.TempDir()
 			}
-			require.ErrorContains(t, startFails(t, cfg), says)
+			require.ErrorContains(t, brokertest.StartError(t, cfg), says)
 		})
 	}
 }
@@ -138,26 +121,26 @@ func TestR12FsyncErrorIsFatal(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem(1)
 	fault := vfs.NewFault(disk)
-	b := startOn(t, fault, func(cfg *broker.Config) {
+	b := brokertest.Start(t, brokertest.OnFS(fault), func(cfg *broker.Config) {
 		cfg.ShutdownTimeout = 100 * time.Millisecond
 		cfg.Logger = zerolog.Nop()
 	})
-	w := newWitness(t, b)
+	w := brokertest.NewCanary(t, b)
 	for range 20 {
-		w.serves()
+		w.Check()
 	}
 	// A later file may just be prepared. That can fail without harm, and would use the fault up.
 	fault.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "/data/wal/00000000000000000001.wal", Err: syscall.EIO, DropDirty: true, Times: 1})
 	// Times is 1: every later fsync would succeed, and must not be believed.
-	late := make([]*raw, 5)
+	late := make([]*brokertest.Conn, 5)
 	for i := range late {
-		late[i] = dial(t, b)
-		late[i].send(produceRequest(witnessTopic, map[int32][]byte{0: records("late")}))
+		late[i] = brokertest.Dial(t, b)
+		late[i].Send(brokertest.ProduceRequest(brokertest.CanaryTopic, map[int32][]byte{0: brokertest.Batch("late")}))
 	}
 	select {
 	case err := <-b.Fatal():
 		require.ErrorIs(t, err, syscall.EIO)
-	case <-time.After(patience):
+	case <-time.After(tier.Timeout):
 		t.Fatal("Fatal reports nothing")
 	}
 	// The stop ends all connections: whatever was answered by then is seen.
@@ -167,24 +150,24 @@ func TestR12FsyncErrorIsFatal(t *testing.T) {
 	}
 	fault.Crash()
 	disk.Crash()
-	b = startOn(t, disk, nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	for i := range w.n {
-		got := fetchOne(r, witnessTopic, 0, i, 0)
+	b = brokertest.Start(t, brokertest.OnFS(disk))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	for i := range w.Acked {
+		got := r.Fetch(brokertest.CanaryTopic, 0, i, 0)
 		require.Zero(t, got.ErrorCode)
 		require.NotEmpty(t, got.RecordBatches)
 	}
-	require.Zero(t, produceOne(r, witnessTopic, 0, records("again")).ErrorCode)
+	require.Zero(t, r.Produce(brokertest.CanaryTopic, 0, brokertest.Batch("again")).ErrorCode)
 }
 
 // requireNoAck reads what the connection still gives and demands that it is
 // no success.
-func requireNoAck(t *testing.T, r *raw) {
+func requireNoAck(t *testing.T, r *brokertest.Conn) {
 	t.Helper()
-	require.NoError(t, r.nc.SetReadDeadline(time.Now().Add(time.Second)))
+	require.NoError(t, r.TCP.SetReadDeadline(time.Now().Add(time.Second)))
 	var buf [4096]byte
-	n, _ := r.nc.Read(buf[:])
+	n, _ := r.TCP.Read(buf[:])
 	if n == 0 {
 		return
 	}
@@ -201,22 +184,22 @@ func TestDiskNearlyFull(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	disk := vfs.NewMem(1)
-	b := startOn(t, disk, func(cfg *broker.Config) { cfg.Logger = zerolog.Nop() })
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
-	createTopic(t, r, "old", nil)
-	require.Zero(t, produceOne(r, "t", 0, records("before")).ErrorCode)
-	produceUntil := func(code int16) produced {
-		for began := time.Now(); time.Since(began) < patience; {
-			if p := produceOne(r, "t", 0, records("x")); p.ErrorCode == code {
+	b := brokertest.Start(t, brokertest.OnFS(disk), func(cfg *broker.Config) { cfg.Logger = zerolog.Nop() })
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
+	r.CreateTopic("old", nil)
+	require.Zero(t, r.Produce("t", 0, brokertest.Batch("before")).ErrorCode)
+	produceUntil := func(code int16) brokertest.ProduceResult {
+		for began := time.Now(); time.Since(began) < tier.Timeout; {
+			if p := r.Produce("t", 0, brokertest.Batch("x")); p.ErrorCode == code {
 				return p
 			} else if p.ErrorCode != 0 && p.ErrorCode != kerr.KafkaStorageError.Code {
 				t.Fatalf("%v: %s", kerr.ErrorForCode(p.ErrorCode), p.ErrorMessage)
 			}
 		}
 		t.Fatalf("no answer with code %d", code)
-		return produced{}
+		return brokertest.ProduceResult{}
 	}
 	usage, err := disk.DiskUsage("/data")
 	require.NoError(t, err)
@@ -224,12 +207,12 @@ func TestDiskNearlyFull(t *testing.T) {
 	refused := produceUntil(kerr.KafkaStorageError.Code)
 	require.Contains(t, refused.ErrorMessage, "disk")
 	require.True(t, kerr.IsRetriable(kerr.ErrorForCode(refused.ErrorCode)))
-	require.NotEmpty(t, fetchOne(r, "t", 0, 0, 0).RecordBatches, "reads go on")
+	require.NotEmpty(t, r.Fetch("t", 0, 0, 0).RecordBatches, "reads go on")
 	del := kmsg.NewPtrDeleteTopicsRequest()
 	del.SetVersion(4)
 	del.TimeoutMillis, del.TopicNames = 15_000, []string{"old"}
-	require.Zero(t, ask[*kmsg.DeleteTopicsResponse](r, del).Topics[0].ErrorCode, "deletions go on")
-	require.Equal(t, kerr.KafkaStorageError.Code, produceOne(r, "t", 0, records("x")).ErrorCode)
+	require.Zero(t, brokertest.Request[*kmsg.DeleteTopicsResponse](r, del).Topics[0].ErrorCode, "deletions go on")
+	require.Equal(t, kerr.KafkaStorageError.Code, r.Produce("t", 0, brokertest.Batch("x")).ErrorCode)
 	disk.SetCapacity(1 << 40)
 	produceUntil(0)
 	select {
@@ -246,13 +229,13 @@ func TestStartOnNearlyFullDisk(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem(1)
 	disk.SetCapacity(100 << 20)
-	b := startOn(t, disk, func(cfg *broker.Config) { cfg.Logger = zerolog.Nop() })
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
-	require.Equal(t, kerr.KafkaStorageError.Code, produceOne(r, "t", 0, records("x")).ErrorCode)
+	b := brokertest.Start(t, brokertest.OnFS(disk), func(cfg *broker.Config) { cfg.Logger = zerolog.Nop() })
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
+	require.Equal(t, kerr.KafkaStorageError.Code, r.Produce("t", 0, brokertest.Batch("x")).ErrorCode)
 	disk.SetCapacity(1 << 40)
-	eventually(t, func() bool { return produceOne(r, "t", 0, records("x")).ErrorCode == 0 })
+	brokertest.Eventually(t, func() bool { return r.Produce("t", 0, brokertest.Batch("x")).ErrorCode == 0 })
 }
 
 // sizeless is a file system that does not know its size, as ramfs and some in user space.
@@ -263,14 +246,14 @@ func (sizeless) DiskUsage(string) (vfs.DiskUsage, error) { return vfs.DiskUsage{
 // A disk of unknown size is neither full nor empty: it takes records, and clients are told -1.
 func TestDiskOfUnknownSize(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, sizeless{vfs.NewMem(1)}, nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
-	require.Zero(t, produceOne(r, "t", 0, records("x")).ErrorCode)
+	b := brokertest.Start(t, brokertest.OnFS(sizeless{vfs.NewMem(1)}))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
+	require.Zero(t, r.Produce("t", 0, brokertest.Batch("x")).ErrorCode)
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.SetVersion(4)
-	dir := ask[*kmsg.DescribeLogDirsResponse](r, req).Dirs[0]
+	dir := brokertest.Request[*kmsg.DescribeLogDirsResponse](r, req).Dirs[0]
 	require.EqualValues(t, -1, dir.TotalBytes)
 	require.EqualValues(t, -1, dir.UsableBytes)
 }
@@ -288,28 +271,28 @@ func TestDamagedSegmentIsNeverServed(t *testing.T) {
 func damagedFile(t *testing.T, size int) {
 	dir := t.TempDir()
 	change := func(cfg *broker.Config) { cfg.DataDir = dir }
-	b := startOn(t, vfs.OS(), change)
-	r := dial(t, b)
+	b := brokertest.Start(t, brokertest.OnFS(vfs.OS()), change)
+	r := brokertest.Dial(t, b)
 	const n = 10
 	value := func(topic string, i int) string {
 		return fmt.Sprintf("%s-%d-%s", topic, i, strings.Repeat("v", size))
 	}
 	for _, topic := range []string{"good", "bad"} {
-		createTopic(t, r, topic, nil)
+		r.CreateTopic(topic, nil)
 		for i := range n {
-			require.Zero(t, produceOne(r, topic, 0, records(value(topic, i))).ErrorCode)
+			require.Zero(t, r.Produce(topic, 0, brokertest.Batch(value(topic, i))).ErrorCode)
 		}
 	}
-	closeBroker(t, b)
+	brokertest.Stop(t, b)
 	damage(t, dir, value("bad", 5), len("bad-5-")+size/2)
-	b = startOn(t, vfs.OS(), change)
-	defer closeBroker(t, b)
-	r = dial(t, b)
+	b = brokertest.Start(t, brokertest.OnFS(vfs.OS()), change)
+	defer brokertest.Stop(t, b)
+	r = brokertest.Dial(t, b)
 	for i := range int64(n) {
-		got := fetchOne(r, "good", 0, i, 0)
+		got := r.Fetch("good", 0, i, 0)
 		require.Zero(t, got.ErrorCode)
 		require.Contains(t, string(got.RecordBatches), value("good", int(i)))
-		got = fetchOne(r, "bad", 0, i, 0)
+		got = r.Fetch("bad", 0, i, 0)
 		switch {
 		case i < 5:
 			require.Zero(t, got.ErrorCode, "offset %d", i)
@@ -322,11 +305,11 @@ func damagedFile(t *testing.T, size int) {
 			require.Contains(t, string(got.RecordBatches), value("bad", int(i)))
 		}
 	}
-	require.Equal(t, kerr.KafkaStorageError.Code, produceOne(r, "bad", 0, records("late")).ErrorCode)
-	require.Zero(t, produceOne(r, "good", 0, records("late")).ErrorCode)
-	eventually(t, func() bool { // nobody else has it, and that is told
-		return strings.Contains(get(t, b, "/api/v1/cluster"), "the files of 1 partition are damaged, and no other node has them: they stay offline") &&
-			metric(t, b, "chronik_storage_repair_failures_total") > 0
+	require.Equal(t, kerr.KafkaStorageError.Code, r.Produce("bad", 0, brokertest.Batch("late")).ErrorCode)
+	require.Zero(t, r.Produce("good", 0, brokertest.Batch("late")).ErrorCode)
+	brokertest.Eventually(t, func() bool { // nobody else has it, and that is told
+		return strings.Contains(brokertest.Get(t, b, "/api/v1/cluster"), "the files of 1 partition are damaged, and no other node has them: they stay offline") &&
+			brokertest.Metric(t, b, "chronik_storage_repair_failures_total") > 0
 	})
 	for path, says := range map[string]string{
 		"/ready": `"degraded":["partition bad-0: partlog: `, "/metrics": "chronik_storage_damaged_partitions 1",

@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"chronik/actors/broker/brokertest"
+	"chronik/internal/tier"
 	"chronik/protocol/adminapi"
 )
 
@@ -17,28 +19,28 @@ import (
 // only replica of a partition. Once it can, writes continue without it.
 func TestCanStopFollowsTheCluster(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	c := slowSnapshotTrio(ctx, t)
+	c := startWithSlowSnapshots(ctx, t)
 	ask := func(query string) (check adminapi.StopCheck) {
-		adminRequest(ctx, t, c.b[0], http.MethodGet, "/api/v1/cluster/can-stop?"+query, nil, &check)
+		brokertest.JSON(ctx, t, c.Nodes[0], http.MethodGet, "/api/v1/cluster/can-stop?"+query, nil, &check)
 		return check
 	}
-	eventually(t, func() bool { return ask("node=b").CanStop })
-	code, failure := adminRequest(ctx, t, c.b[0], http.MethodGet, "/api/v1/cluster/can-stop?node=nobody", nil, nil)
+	brokertest.Eventually(t, func() bool { return ask("node=b").CanStop })
+	code, failure := brokertest.JSON(ctx, t, c.Nodes[0], http.MethodGet, "/api/v1/cluster/can-stop?node=nobody", nil, nil)
 	require.Equal(t, http.StatusConflict, code, failure)
-	c.stop(2)
+	c.Stop(2)
 	require.False(t, ask("node=b").CanStop)
-	eventually(t, func() bool { return ask("node=c").CanStop })
-	produceMegabyte(ctx, t, c.b[0])
-	before := status(ctx, t, c.b[0])
-	c.start(2)
-	eventually(t, func() bool { return ask("node=b").CanStop })
-	requireFullMember(ctx, t, c.b[2], before)
+	brokertest.Eventually(t, func() bool { return ask("node=c").CanStop })
+	produceMegabyte(ctx, t, c.Nodes[0])
+	before := brokertest.Status(ctx, t, c.Nodes[0])
+	c.Start(2)
+	brokertest.Eventually(t, func() bool { return ask("node=b").CanStop })
+	requireFullMember(ctx, t, c.Nodes[2], before)
 
-	require.NoError(t, createAt(ctx, t, client(t, c.b[0]), "single", [][]int32{{c.b[1].NodeID()}}))
-	eventually(t, func() bool { return strings.Contains(strings.Join(ask("node=b").Reasons, " "), "only replica") })
-	eventually(t, func() bool { return ask("node=b&allow_single_replica=true").CanStop })
-	c.stop(1)
-	produceMegabyte(ctx, t, c.b[0])
+	require.NoError(t, createAt(ctx, t, brokertest.Client(t, c.Nodes[0]), "single", [][]int32{{c.Nodes[1].NodeID()}}))
+	brokertest.Eventually(t, func() bool { return strings.Contains(strings.Join(ask("node=b").Reasons, " "), "only replica") })
+	brokertest.Eventually(t, func() bool { return ask("node=b&allow_single_replica=true").CanStop })
+	c.Stop(1)
+	produceMegabyte(ctx, t, c.Nodes[0])
 }

@@ -1,11 +1,9 @@
 package broker_test
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -16,38 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/actors/chaos"
+	"chronik/internal/tier"
 )
-
-// askAdmin sends a request to a node's admin address and returns status and body.
-func askAdmin(t *testing.T, b *broker.Broker, method, path string, body any) (int, string) {
-	t.Helper()
-	raw, err := json.Marshal(body)
-	require.NoError(t, err)
-	req, err := http.NewRequestWithContext(t.Context(), method, "http://"+b.Addrs().Admin+path, bytes.NewReader(raw))
-	require.NoError(t, err)
-	req.Header.Set("Content-Type", "application/json")
-	resp, err := http.DefaultClient.Do(req)
-	require.NoError(t, err)
-	defer resp.Body.Close()
-	out, err := io.ReadAll(resp.Body)
-	require.NoError(t, err)
-	return resp.StatusCode, string(out)
-}
-
-// inject injects a fault that the node must accept.
-func inject(t *testing.T, b *broker.Broker, r chaos.Request) chaos.Fault {
-	t.Helper()
-	status, body := askAdmin(t, b, http.MethodPost, "/api/v1/chaos/faults", r)
-	require.Equal(t, http.StatusOK, status, body)
-	var f chaos.Fault
-	require.NoError(t, json.Unmarshal([]byte(body), &f))
-	return f
-}
 
 func chaosStatus(t *testing.T, b *broker.Broker) chaos.Status {
 	t.Helper()
-	status, body := askAdmin(t, b, http.MethodGet, "/api/v1/chaos", nil)
+	status, body := brokertest.HTTP(t, b, http.MethodGet, "/api/v1/chaos", nil)
 	require.Equal(t, http.StatusOK, status, body)
 	var s chaos.Status
 	require.NoError(t, json.Unmarshal([]byte(body), &s))
@@ -57,10 +31,10 @@ func chaosStatus(t *testing.T, b *broker.Broker) chaos.Status {
 // A node that was not started for it cannot be broken.
 func TestChaosIsForbiddenByDefault(t *testing.T) {
 	t.Parallel()
-	b := start(t, t.TempDir())
-	defer closeBroker(t, b)
+	b := brokertest.Start(t)
+	defer brokertest.Stop(t, b)
 	for _, r := range []struct{ method, path string }{{"GET", ""}, {"POST", "/faults"}, {"DELETE", "/faults"}, {"DELETE", "/faults/1"}} {
-		status, body := askAdmin(t, b, r.method, "/api/v1/chaos"+r.path, chaos.Request{Target: "partition", Fault: chaos.Stall})
+		status, body := brokertest.HTTP(t, b, r.method, "/api/v1/chaos"+r.path, chaos.Request{Target: "partition", Fault: chaos.Stall})
 		require.Equal(t, http.StatusForbidden, status)
 		require.Contains(t, body, "start it with --chaos")
 	}
@@ -68,15 +42,11 @@ func TestChaosIsForbiddenByDefault(t *testing.T) {
 
 func startWithChaos(t *testing.T) (*broker.Broker, *kgo.Client, context.Context) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	t.Cleanup(cancel)
-	cfg := nodeConfig(t)
-	cfg.Chaos = true
-	b, err := broker.Start(ctx, cfg)
-	require.NoError(t, err)
-	t.Cleanup(func() { closeBroker(t, b) })
-	c := client(t, b, kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxProduceRequestsInflightPerBroker(1), kgo.DisableIdempotentWrite())
-	_, err = createWithin(ctx, kadm.NewClient(c), 3, 1, nil, "my.orders")
+	b := brokertest.Start(t, brokertest.Small, func(cfg *broker.Config) { cfg.Chaos = true })
+	c := brokertest.Client(t, b, kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxProduceRequestsInflightPerBroker(1), kgo.DisableIdempotentWrite())
+	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(c), 3, 1, nil, "my.orders")
 	require.NoError(t, err)
 	require.NoError(t, c.ProduceSync(ctx, &kgo.Record{Topic: "my.orders", Value: []byte("first")}).FirstErr())
 	return b, c, ctx
@@ -107,7 +77,7 @@ func TestClearedChaosLeavesNothingBehind(t *testing.T) {
 			continue // there is none before the first group
 		}
 		r.For, r.Delay = hour, minute
-		f := inject(t, b, r)
+		f := brokertest.InjectFault(t, b, r)
 		require.NotZero(t, f.Seed)
 	}
 	done := make(chan error, 1)
@@ -118,7 +88,7 @@ func TestClearedChaosLeavesNothingBehind(t *testing.T) {
 		t.Fatalf("a record came through: %v", err)
 	default:
 	}
-	status, body := askAdmin(t, b, http.MethodDelete, "/api/v1/chaos/faults", nil)
+	status, body := brokertest.HTTP(t, b, http.MethodDelete, "/api/v1/chaos/faults", nil)
 	require.Equal(t, http.StatusOK, status)
 	require.Contains(t, body, `"cleared":9`)
 	require.NoError(t, <-done)
@@ -128,8 +98,8 @@ func TestClearedChaosLeavesNothingBehind(t *testing.T) {
 	require.Empty(t, chaosStatus(t, b).Active)
 	require.Len(t, chaosStatus(t, b).Ended, 9)
 	c.Close()
-	eventually(t, func() bool {
-		_, metrics := askAdmin(t, b, http.MethodGet, "/metrics", nil)
+	brokertest.Eventually(t, func() bool {
+		_, metrics := brokertest.HTTP(t, b, http.MethodGet, "/metrics", nil)
 		return strings.Contains(metrics, "chronik_conn_request_bytes 0\n") && strings.Contains(metrics, "chronik_chaos_faults_active 0\n")
 	})
 }
@@ -154,13 +124,13 @@ func TestChaosStrikes(t *testing.T) {
 		{Target: "connection/127.0.0.1:*", Fault: chaos.Slow},
 	} {
 		r.For, r.Delay, r.Seed = chaos.Duration(time.Hour), chaos.Duration(20*time.Millisecond), 7
-		f := inject(t, b, r)
+		f := brokertest.InjectFault(t, b, r)
 		require.EqualValues(t, 7, f.Seed)
 		for struck := uint64(0); struck < max(1, r.Count); struck = chaosStatus(t, b).Active[0].Injected {
 			require.NoError(t, c.ProduceSync(ctx, &kgo.Record{Topic: "my.orders", Value: []byte("x")}).FirstErr(), "%+v", r)
 			total++
 		}
-		status, body := askAdmin(t, b, http.MethodDelete, fmt.Sprintf("/api/v1/chaos/faults/%d", f.ID), nil)
+		status, body := brokertest.HTTP(t, b, http.MethodDelete, fmt.Sprintf("/api/v1/chaos/faults/%d", f.ID), nil)
 		require.Equal(t, http.StatusOK, status, body)
 		ended := chaosStatus(t, b).Ended
 		last := ended[len(ended)-1]
@@ -171,7 +141,7 @@ func TestChaosStrikes(t *testing.T) {
 	require.NoError(t, err)
 	o, _ := ends.Lookup("my.orders", 0)
 	require.GreaterOrEqual(t, o.Offset, int64(total))
-	_, metrics := askAdmin(t, b, http.MethodGet, "/metrics", nil)
+	_, metrics := brokertest.HTTP(t, b, http.MethodGet, "/metrics", nil)
 	require.Contains(t, metrics, `chronik_chaos_injected_total{fault="kill",target="connection"} 1`)
 	require.Contains(t, metrics, `chronik_actor_faults_injected_total{kind="restart"} 10`)
 }
@@ -180,9 +150,9 @@ func TestChaosStrikes(t *testing.T) {
 func TestChaosEndsByItself(t *testing.T) {
 	t.Parallel()
 	b, c, ctx := startWithChaos(t)
-	inject(t, b, chaos.Request{Target: "partition", Fault: chaos.Stall, For: chaos.Duration(100 * time.Millisecond), Delay: chaos.Duration(time.Minute)})
+	brokertest.InjectFault(t, b, chaos.Request{Target: "partition", Fault: chaos.Stall, For: chaos.Duration(100 * time.Millisecond), Delay: chaos.Duration(time.Minute)})
 	require.NoError(t, c.ProduceSync(ctx, &kgo.Record{Topic: "my.orders", Value: []byte("x")}).FirstErr())
-	eventually(t, func() bool { return len(chaosStatus(t, b).Active) == 0 })
+	brokertest.Eventually(t, func() bool { return len(chaosStatus(t, b).Active) == 0 })
 	ended := chaosStatus(t, b).Ended
 	require.Len(t, ended, 1)
 	require.Equal(t, "over", ended[0].Ended)
@@ -212,20 +182,20 @@ func TestChaosRefusals(t *testing.T) {
 		{chaos.Request{Target: "commit"}, 409, "needs a target and a fault"},
 		{chaos.Request{Target: "link", Fault: chaos.Cut, Direction: "up"}, 409, "not one of"},
 	} {
-		status, body := askAdmin(t, b, http.MethodPost, "/api/v1/chaos/faults", c.r)
+		status, body := brokertest.HTTP(t, b, http.MethodPost, "/api/v1/chaos/faults", c.r)
 		require.Equal(t, c.status, status, "%+v: %s", c.r, body)
 		require.Contains(t, body, c.text)
 	}
-	status, body := askAdmin(t, b, http.MethodPost, "/api/v1/chaos/faults", map[string]any{"target": "commit", "fault": "stall", "for": "soon"})
+	status, body := brokertest.HTTP(t, b, http.MethodPost, "/api/v1/chaos/faults", map[string]any{"target": "commit", "fault": "stall", "for": "soon"})
 	require.Equal(t, http.StatusBadRequest, status)
 	require.Contains(t, body, "not understood")
-	status, _ = askAdmin(t, b, http.MethodDelete, "/api/v1/chaos/faults/99", nil)
+	status, _ = brokertest.HTTP(t, b, http.MethodDelete, "/api/v1/chaos/faults/99", nil)
 	require.Equal(t, http.StatusNotFound, status)
-	status, _ = askAdmin(t, b, http.MethodDelete, "/api/v1/chaos/faults/x", nil)
+	status, _ = brokertest.HTTP(t, b, http.MethodDelete, "/api/v1/chaos/faults/x", nil)
 	require.Equal(t, http.StatusBadRequest, status)
 	require.Empty(t, chaosStatus(t, b).Active)
 	for i := range 300 {
-		status, body := askAdmin(t, b, http.MethodPost, "/api/v1/chaos/faults", chaos.Request{Target: "link", Fault: chaos.Reorder, For: chaos.Duration(time.Hour)})
+		status, body := brokertest.HTTP(t, b, http.MethodPost, "/api/v1/chaos/faults", chaos.Request{Target: "link", Fault: chaos.Reorder, For: chaos.Duration(time.Hour)})
 		if i >= 256 {
 			require.Equal(t, http.StatusConflict, status, fmt.Sprint(i))
 			require.Contains(t, body, "active already")

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/actors/node/datadir"
 	"chronik/wal/vfs"
 )
@@ -21,41 +22,41 @@ import (
 // history, starts after a repair. The other shard keeps its records, and the reset needs consent.
 func TestRepairResetsOnlyTheCorruptShard(t *testing.T) {
 	t.Parallel()
-	for name, ruin := range map[string]func(t *testing.T, file string){
-		"corrupt": harm,
-		"missing": func(t *testing.T, file string) { require.NoError(t, os.RemoveAll(filepath.Dir(file))) },
+	for name, ruin := range map[string]func(t testing.TB, file string){
+		"corrupt": brokertest.CorruptFile,
+		"missing": func(t testing.TB, file string) { require.NoError(t, os.RemoveAll(filepath.Dir(file))) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			cfg := broker.Config{DataDir: t.TempDir()}
 			start := func() *broker.Broker {
-				return startOn(t, vfs.OS(), func(c *broker.Config) {
+				return brokertest.Start(t, brokertest.OnFS(vfs.OS()), func(c *broker.Config) {
 					c.DataDir, c.DataShardsPerNode, c.RetainLogBytes, c.CheckpointInterval = cfg.DataDir, 2, 1, 20*time.Millisecond
 				})
 			}
 			b := start()
-			r := dial(t, b)
-			create(r, newTopic("t", 2, nil))
+			r := brokertest.Dial(t, b)
+			r.CreateTopics(brokertest.NewTopic("t", 2, nil))
 			logFiles, err := filepath.Glob(filepath.Join(cfg.DataDir, "wal", "0*"))
 			require.NoError(t, err)
 			written, value := int64(0), strings.Repeat("a", 100<<10)
-			eventually(t, func() bool {
+			brokertest.Eventually(t, func() bool {
 				for p := range int32(2) {
-					require.Zero(t, produceOne(r, "t", p, records(value)).ErrorCode)
+					require.Zero(t, r.Produce("t", p, brokertest.Batch(value)).ErrorCode)
 				}
 				written++
 				_, err := os.Stat(logFiles[0])
 				return os.IsNotExist(err)
 			}, "the first log file is released")
-			shards := status(t.Context(), t, b).Shards
-			closeBroker(t, b)
-			ruin(t, newestFile(t, &cfg, fmt.Sprintf("replicas/s%d/r*/checkpoint/*", shards[len(shards)-1].ID)))
-			require.Error(t, startFails(t, cfg))
+			shards := brokertest.Status(t.Context(), t, b).Shards
+			brokertest.Stop(t, b)
+			ruin(t, brokertest.NewestFile(t, &cfg, fmt.Sprintf("replicas/s%d/r*/checkpoint/*", shards[len(shards)-1].ID)))
+			require.Error(t, brokertest.StartError(t, cfg))
 
 			opts := datadir.RepairOptions{FS: vfs.OS(), DataDir: cfg.DataDir}
 			_, err = datadir.RepairCheckpoints(opts)
 			require.ErrorIs(t, err, datadir.ErrDataLoss)
-			require.Error(t, startFails(t, cfg))
+			require.Error(t, brokertest.StartError(t, cfg))
 			opts.AcceptDataLoss = true
 			plan, err := datadir.RepairCheckpoints(opts)
 			require.NoError(t, err)
@@ -64,13 +65,13 @@ func TestRepairResetsOnlyTheCorruptShard(t *testing.T) {
 
 			for restarts := range int64(2) {
 				b = start()
-				r = dial(t, b)
+				r = brokertest.Dial(t, b)
 				for p, end := range []int64{written, 0} {
-					eventually(t, func() bool { return fetchOne(r, "t", int32(p), 0, 0).ErrorCode == 0 })
-					require.Equal(t, end+restarts, fetchOne(r, "t", int32(p), 0, 0).HighWatermark)
-					eventually(t, func() bool { return produceOne(r, "t", int32(p), records("b")).ErrorCode == 0 })
+					brokertest.Eventually(t, func() bool { return r.Fetch("t", int32(p), 0, 0).ErrorCode == 0 })
+					require.Equal(t, end+restarts, r.Fetch("t", int32(p), 0, 0).HighWatermark)
+					brokertest.Eventually(t, func() bool { return r.Produce("t", int32(p), brokertest.Batch("b")).ErrorCode == 0 })
 				}
-				closeBroker(t, b)
+				brokertest.Stop(t, b)
 			}
 			require.DirExists(t, plan[0].Kept)
 		})

@@ -11,7 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -21,30 +22,29 @@ var operations = regexp.MustCompile(`(?m)^chronik_commit_operations_total (\S+)$
 // until they have heard of it. Method: the operations that the node's shards commit are counted.
 func TestPartitionsAreClosedOnce(t *testing.T) {
 	t.Parallel()
-	cfg := nodeConfig(t)
+	cfg := brokertest.Config(t, brokertest.Small)
 	cfg.FS, cfg.DataDir = vfs.NewMem(1), "/data"
-	b, err := broker.Start(t.Context(), cfg)
-	require.NoError(t, err)
-	defer closeBroker(t, b)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	b := brokertest.StartConfig(t, cfg)
+	defer brokertest.Stop(t, b)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	committed := func() int {
-		_, body := askAdmin(t, b, http.MethodGet, "/metrics", nil)
+		_, body := brokertest.HTTP(t, b, http.MethodGet, "/metrics", nil)
 		n, err := strconv.ParseFloat(operations.FindStringSubmatch(body)[1], 64)
 		require.NoError(t, err)
 		return int(n)
 	}
-	adm := kadm.NewClient(client(t, b))
+	adm := kadm.NewClient(brokertest.Client(t, b))
 	const partitions, topics = 1000, 5
-	_, err = createWithin(ctx, adm, partitions, 1, nil, "large")
+	_, err := brokertest.CreateTopic(ctx, adm, partitions, 1, nil, "large")
 	require.NoError(t, err)
 	before := committed()
 	_, err = adm.DeleteTopic(ctx, "large")
 	require.NoError(t, err)
 	for i := range topics {
-		_, err = createWithin(ctx, adm, 1, 1, nil, fmt.Sprint("t", i))
+		_, err = brokertest.CreateTopic(ctx, adm, 1, 1, nil, fmt.Sprint("t", i))
 		require.NoError(t, err)
 	}
-	eventually(t, func() bool { return committed() >= before+partitions+topics })
+	brokertest.Eventually(t, func() bool { return committed() >= before+partitions+topics })
 	require.Equal(t, before+partitions+topics, committed())
 }

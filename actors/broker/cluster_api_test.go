@@ -2,12 +2,10 @@ package broker_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,97 +15,40 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 )
-
-// askNode sends one request to one broker. A broker that was started again has
-// another port, which the client may not have been told yet.
-func askNode[R kmsg.Response](ctx context.Context, t *testing.T, c *kgo.Client, node int32, req kmsg.Request) R {
-	t.Helper()
-	resp, err := c.Broker(int(node)).RetriableRequest(ctx, req)
-	for errors.Is(err, syscall.ECONNREFUSED) && ctx.Err() == nil {
-		c.ForceMetadataRefresh()
-		resp, err = c.Broker(int(node)).RetriableRequest(ctx, req)
-	}
-	require.NoError(t, err)
-	return resp.(R)
-}
-
-// byNode returns the running broker with that id.
-func (c *trio) byNode(node int32) (int, *broker.Broker) {
-	for i, b := range c.b {
-		if b != nil && b.NodeID() == node {
-			return i, b
-		}
-	}
-	c.t.Fatalf("no broker %d", node)
-	return 0, nil
-}
-
-// settled waits until all brokers name the same leader for each partition of the
-// topic, with three replicas in sync.
-func (c *trio) settled(ctx context.Context, cl *kgo.Client, topic string) kadm.TopicDetail {
-	c.t.Helper()
-	var d kadm.TopicDetail
-	eventually(c.t, func() bool {
-		m, err := kadm.NewClient(cl).Metadata(ctx, topic)
-		require.NoError(c.t, err)
-		d = m.Topics[topic]
-		for _, b := range c.b {
-			told := metadataOf(ctx, c.t, cl, b.NodeID(), topic)
-			if len(told) != len(d.Partitions) {
-				return false
-			}
-			for _, p := range told {
-				if p.Leader < 0 || p.Leader != d.Partitions[p.Partition].Leader || p.LeaderEpoch != d.Partitions[p.Partition].LeaderEpoch || len(p.ISR) != 3 {
-					return false
-				}
-			}
-		}
-		return len(d.Partitions) > 0
-	})
-	return d
-}
-
-func metadataOf(ctx context.Context, t *testing.T, cl *kgo.Client, node int32, topic string) []kmsg.MetadataResponseTopicPartition {
-	t.Helper()
-	req := kmsg.NewPtrMetadataRequest()
-	rt := kmsg.NewMetadataRequestTopic()
-	rt.Topic = new(topic)
-	req.Topics = append(req.Topics, rt)
-	return askNode[*kmsg.MetadataResponse](ctx, t, cl, node, req).Topics[0].Partitions
-}
 
 // Goal: what the APIs about the cluster say is true of the shards, also after a
 // node is gone. Method: three nodes, each API on each of them, and one stopped.
 func TestClusterAPIsTellTheTruth(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl, err := newClient(c.seeds(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	cl, err := brokertest.NewClient(c.Seeds(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	require.NoError(t, err)
 	defer cl.Close()
-	_, err = createWithin(ctx, kadm.NewClient(cl), 3, 3, nil, "t")
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 3, 3, nil, "t")
 	require.NoError(t, err)
-	c.settled(ctx, cl, "t")
+	c.AwaitInSync(ctx, cl, "t")
 	for p := range int32(3) {
 		require.NoError(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Partition: p, Value: make([]byte, 1000)}).FirstErr())
 	}
 	quorumIsTold(ctx, t, c, cl)
 	electPreferred(ctx, t, c, cl)
-	wrongNodeNamesTheLeader(ctx, t, c, cl, c.settled(ctx, cl, "t"))
+	wrongNodeNamesTheLeader(ctx, t, c, cl, c.AwaitInSync(ctx, cl, "t"))
 
-	gone := (c.controller(ctx, cl) + 1) % 3
-	node := c.b[gone].NodeID()
-	c.stop(gone)
-	eventually(t, func() bool {
-		for _, b := range c.b {
+	gone := (c.Controller(ctx, cl) + 1) % 3
+	node := c.Nodes[gone].NodeID()
+	c.Stop(gone)
+	brokertest.Eventually(t, func() bool {
+		for _, b := range c.Nodes {
 			if b == nil {
 				continue
 			}
-			for _, p := range metadataOf(ctx, t, cl, b.NodeID(), "t") {
+			for _, p := range brokertest.PartitionsAt(ctx, t, cl, b.NodeID(), "t") {
 				if len(p.Replicas) != 3 || len(p.ISR) != 2 || len(p.OfflineReplicas) != 1 || p.OfflineReplicas[0] != node || p.Leader == node {
 					return false
 				}
@@ -115,17 +56,17 @@ func TestClusterAPIsTellTheTruth(t *testing.T) {
 		}
 		return true
 	}, "the replicas of the stopped node are offline and out of sync")
-	refused := askNode[*kmsg.UnregisterBrokerResponse](ctx, t, cl, c.b[(gone+1)%3].NodeID(), &kmsg.UnregisterBrokerRequest{BrokerID: node})
+	refused := brokertest.RequestTo[*kmsg.UnregisterBrokerResponse](ctx, t, cl, c.Nodes[(gone+1)%3].NodeID(), &kmsg.UnregisterBrokerRequest{BrokerID: node})
 	require.Equal(t, kerr.InvalidRequest.Code, refused.ErrorCode)
 	require.Contains(t, *refused.ErrorMessage, "still has a replica of shard")
-	c.stop((gone + 1) % 3)
-	latestNeedsAMajority(ctx, t, c.b[(gone+2)%3])
+	c.Stop((gone + 1) % 3)
+	latestNeedsAMajority(ctx, t, c.Nodes[(gone+2)%3])
 }
 
 // R7: a leader without a majority, which believes in itself for a while, does not
 // tell a latest offset; others may have acknowledged more.
 func latestNeedsAMajority(ctx context.Context, t *testing.T, b *broker.Broker) {
-	cl := client(t, b)
+	cl := brokertest.Client(t, b)
 	req := kmsg.NewPtrListOffsetsRequest()
 	rt := kmsg.NewListOffsetsRequestTopic()
 	rt.Topic = "t"
@@ -135,30 +76,22 @@ func latestNeedsAMajority(ctx context.Context, t *testing.T, b *broker.Broker) {
 		rt.Partitions = append(rt.Partitions, p)
 	}
 	req.Topics = append(req.Topics, rt)
-	resp := askNode[*kmsg.ListOffsetsResponse](ctx, t, cl, b.NodeID(), req)
+	resp := brokertest.RequestTo[*kmsg.ListOffsetsResponse](ctx, t, cl, b.NodeID(), req)
 	for _, p := range resp.Topics[0].Partitions {
 		require.Contains(t, []int16{kerr.OffsetNotAvailable.Code, kerr.NotLeaderForPartition.Code}, p.ErrorCode)
 		require.EqualValues(t, -1, p.Offset)
 	}
 }
 
-// controller returns the index of the broker that leads the metadata.
-func (c *trio) controller(ctx context.Context, cl *kgo.Client) int {
-	m, err := kadm.NewClient(cl).BrokerMetadata(ctx)
-	require.NoError(c.t, err)
-	i, _ := c.byNode(m.Controller)
-	return i
-}
-
-func quorumIsTold(ctx context.Context, t *testing.T, c *trio, cl *kgo.Client) {
+func quorumIsTold(ctx context.Context, t *testing.T, c *brokertest.Cluster, cl *kgo.Client) {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	rt := kmsg.NewDescribeQuorumRequestTopic()
 	rt.Topic = "__cluster_metadata"
 	rt.Partitions = append(rt.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
 	req.Topics = append(req.Topics, rt)
-	for _, b := range c.b {
-		eventually(t, func() bool {
-			resp := askNode[*kmsg.DescribeQuorumResponse](ctx, t, cl, b.NodeID(), req)
+	for _, b := range c.Nodes {
+		brokertest.Eventually(t, func() bool {
+			resp := brokertest.RequestTo[*kmsg.DescribeQuorumResponse](ctx, t, cl, b.NodeID(), req)
 			p := resp.Topics[0].Partitions[0]
 			require.Zero(t, p.ErrorCode)
 			require.Len(t, p.CurrentVoters, 3)
@@ -172,14 +105,14 @@ func quorumIsTold(ctx context.Context, t *testing.T, c *trio, cl *kgo.Client) {
 		}, "all offsets are known at node %d", b.NodeID())
 	}
 	req.Topics[0].Topic = "t"
-	resp := askNode[*kmsg.DescribeQuorumResponse](ctx, t, cl, c.b[0].NodeID(), req)
+	resp := brokertest.RequestTo[*kmsg.DescribeQuorumResponse](ctx, t, cl, c.Nodes[0].NodeID(), req)
 	require.Equal(t, kerr.UnknownTopicOrPartition.Code, resp.Topics[0].Partitions[0].ErrorCode)
 }
 
 // KIP-951: who asks a follower is told the leader and its address.
-func wrongNodeNamesTheLeader(ctx context.Context, t *testing.T, c *trio, cl *kgo.Client, d kadm.TopicDetail) {
+func wrongNodeNamesTheLeader(ctx context.Context, t *testing.T, c *brokertest.Cluster, cl *kgo.Client, d kadm.TopicDetail) {
 	leader := d.Partitions[0].Leader
-	_, at := c.byNode(leader)
+	_, at := c.ByID(leader)
 	other := leader%3 + 1
 	fetch := kmsg.NewPtrFetchRequest()
 	fetch.SessionEpoch, fetch.MaxBytes = -1, 1<<20
@@ -190,7 +123,7 @@ func wrongNodeNamesTheLeader(ctx context.Context, t *testing.T, c *trio, cl *kgo
 	ft.Partitions = append(ft.Partitions, fp)
 	fetch.Topics = append(fetch.Topics, ft)
 	// Straight to the broker: the client's own fetching would follow the hint.
-	got := askNode[*kmsg.FetchResponse](ctx, t, cl, other, fetch)
+	got := brokertest.RequestTo[*kmsg.FetchResponse](ctx, t, cl, other, fetch)
 	p := got.Topics[0].Partitions[0]
 	require.Equal(t, kerr.NotLeaderForPartition.Code, p.ErrorCode)
 	require.Equal(t, leader, p.CurrentLeader.LeaderID)
@@ -207,26 +140,26 @@ func wrongNodeNamesTheLeader(ctx context.Context, t *testing.T, c *trio, cl *kgo
 	pp.Records = []byte{}
 	pt.Partitions = append(pt.Partitions, pp)
 	produce.Topics = append(produce.Topics, pt)
-	answer := askNode[*kmsg.ProduceResponse](ctx, t, cl, other, produce)
+	answer := brokertest.RequestTo[*kmsg.ProduceResponse](ctx, t, cl, other, produce)
 	require.Equal(t, kerr.NotLeaderForPartition.Code, answer.Topics[0].Partitions[0].ErrorCode)
 	require.Equal(t, leader, answer.Topics[0].Partitions[0].CurrentLeader.LeaderID)
 	require.Equal(t, at.Addrs().Kafka, hostPort(answer.Brokers[0].Host, answer.Brokers[0].Port))
 }
 
 // An election of preferred leaders brings a shard back to its first replica.
-func electPreferred(ctx context.Context, t *testing.T, c *trio, cl *kgo.Client) {
+func electPreferred(ctx context.Context, t *testing.T, c *brokertest.Cluster, cl *kgo.Client) {
 	elect := kmsg.NewPtrElectLeadersRequest()
 	elect.TimeoutMillis = 10_000
 	rt := kmsg.NewElectLeadersRequestTopic()
 	rt.Topic, rt.Partitions = "t", []int32{0, 1, 2, 9}
 	elect.Topics = append(elect.Topics, rt)
-	node := c.b[0].NodeID()
+	node := c.Nodes[0].NodeID()
 	// The shards may have begun elsewhere.
-	askNode[*kmsg.ElectLeadersResponse](ctx, t, cl, node, elect)
-	for i, p := range metadataOf(ctx, t, cl, node, "t") {
+	brokertest.RequestTo[*kmsg.ElectLeadersResponse](ctx, t, cl, node, elect)
+	for i, p := range brokertest.PartitionsAt(ctx, t, cl, node, "t") {
 		require.Equal(t, p.Replicas[0], p.Leader, "partition %d", i)
 	}
-	resp := askNode[*kmsg.ElectLeadersResponse](ctx, t, cl, node, elect)
+	resp := brokertest.RequestTo[*kmsg.ElectLeadersResponse](ctx, t, cl, node, elect)
 	codes := make(map[int32]int16)
 	for _, p := range resp.Topics[0].Partitions {
 		codes[p.Partition] = p.ErrorCode
@@ -234,11 +167,11 @@ func electPreferred(ctx context.Context, t *testing.T, c *trio, cl *kgo.Client) 
 	not := kerr.ElectionNotNeeded.Code
 	require.Equal(t, map[int32]int16{0: not, 1: not, 2: not, 9: kerr.UnknownTopicOrPartition.Code}, codes)
 	elect.Topics = nil
-	for _, topic := range askNode[*kmsg.ElectLeadersResponse](ctx, t, cl, node, elect).Topics {
+	for _, topic := range brokertest.RequestTo[*kmsg.ElectLeadersResponse](ctx, t, cl, node, elect).Topics {
 		require.Empty(t, topic.Partitions, "none of all needed one")
 	}
 	elect.ElectionType = 2
-	require.Equal(t, kerr.InvalidRequest.Code, askNode[*kmsg.ElectLeadersResponse](ctx, t, cl, node, elect).ErrorCode)
+	require.Equal(t, kerr.InvalidRequest.Code, brokertest.RequestTo[*kmsg.ElectLeadersResponse](ctx, t, cl, node, elect).ErrorCode)
 }
 
 func hostPort(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
@@ -246,11 +179,11 @@ func hostPort(host string, port int32) string { return net.JoinHostPort(host, st
 // Goal: the same on a single node, with the answers that one node can give.
 func TestClusterAPIsOfOneNode(t *testing.T) {
 	t.Parallel()
-	b := start(t, t.TempDir())
-	defer closeBroker(t, b)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	b := brokertest.Start(t)
+	defer brokertest.Stop(t, b)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl := client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl := brokertest.Client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	admin := kadm.NewClient(cl)
 	_, err := admin.CreateTopics(ctx, 5, 1, nil, "a", "b", "c")
 	require.NoError(t, err)
@@ -277,7 +210,7 @@ func TestClusterAPIsOfOneNode(t *testing.T) {
 	req.ResponsePartitionLimit = 4
 	var seen []string
 	for {
-		resp := askNode[*kmsg.DescribeTopicPartitionsResponse](ctx, t, cl, node, req)
+		resp := brokertest.RequestTo[*kmsg.DescribeTopicPartitionsResponse](ctx, t, cl, node, req)
 		for _, rt := range resp.Topics {
 			for _, p := range rt.Partitions {
 				seen = append(seen, *rt.Topic+strconv.Itoa(int(p.Partition)))
@@ -296,18 +229,18 @@ func TestClusterAPIsOfOneNode(t *testing.T) {
 	require.Equal(t, strings.Fields("a0 a1 a2 a3 a4 b0 b1 b2 b3 b4 c0 c1 c2 c3 c4"), seen)
 	req.Cursor = nil
 	req.Topics = []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: "nope"}, {Topic: "c"}}
-	named := askNode[*kmsg.DescribeTopicPartitionsResponse](ctx, t, cl, node, req)
+	named := brokertest.RequestTo[*kmsg.DescribeTopicPartitionsResponse](ctx, t, cl, node, req)
 	require.Equal(t, "c", *named.Topics[0].Topic)
 	require.Len(t, named.Topics[0].Partitions, 4)
 	require.Equal(t, "c", named.NextCursor.Topic)
 	require.EqualValues(t, 4, named.NextCursor.Partition)
 	req.ResponsePartitionLimit = 100
-	named = askNode[*kmsg.DescribeTopicPartitionsResponse](ctx, t, cl, node, req)
+	named = brokertest.RequestTo[*kmsg.DescribeTopicPartitionsResponse](ctx, t, cl, node, req)
 	require.Equal(t, kerr.UnknownTopicOrPartition.Code, named.Topics[1].ErrorCode)
 	require.Nil(t, named.NextCursor)
 	for _, cursor := range []kmsg.DescribeTopicPartitionsRequestCursor{{Topic: "b"}, {Topic: "c", Partition: -1}} {
 		req.Cursor = &cursor
-		named = askNode[*kmsg.DescribeTopicPartitionsResponse](ctx, t, cl, node, req)
+		named = brokertest.RequestTo[*kmsg.DescribeTopicPartitionsResponse](ctx, t, cl, node, req)
 		require.Len(t, named.Topics, 2)
 		for _, refused := range named.Topics {
 			require.Equal(t, kerr.InvalidRequest.Code, refused.ErrorCode, "cursor %+v", cursor)
@@ -315,29 +248,25 @@ func TestClusterAPIsOfOneNode(t *testing.T) {
 		}
 	}
 	req.Cursor, req.Topics, req.ResponsePartitionLimit = nil, nil, 0
-	named = askNode[*kmsg.DescribeTopicPartitionsResponse](ctx, t, cl, node, req)
+	named = brokertest.RequestTo[*kmsg.DescribeTopicPartitionsResponse](ctx, t, cl, node, req)
 	require.Len(t, named.Topics, 1)
 	require.Len(t, named.Topics[0].Partitions, 1, "a limit of 0 is 1")
 
-	moves := askNode[*kmsg.ListPartitionReassignmentsResponse](ctx, t, cl, node, kmsg.NewPtrListPartitionReassignmentsRequest())
+	moves := brokertest.RequestTo[*kmsg.ListPartitionReassignmentsResponse](ctx, t, cl, node, kmsg.NewPtrListPartitionReassignmentsRequest())
 	require.Empty(t, moves.Topics)
-	alive := askNode[*kmsg.UnregisterBrokerResponse](ctx, t, cl, node, &kmsg.UnregisterBrokerRequest{BrokerID: node})
+	alive := brokertest.RequestTo[*kmsg.UnregisterBrokerResponse](ctx, t, cl, node, &kmsg.UnregisterBrokerRequest{BrokerID: node})
 	require.Equal(t, kerr.InvalidRequest.Code, alive.ErrorCode)
-	unknown := askNode[*kmsg.UnregisterBrokerResponse](ctx, t, cl, node, &kmsg.UnregisterBrokerRequest{BrokerID: 99})
+	unknown := brokertest.RequestTo[*kmsg.UnregisterBrokerResponse](ctx, t, cl, node, &kmsg.UnregisterBrokerRequest{BrokerID: 99})
 	require.Equal(t, kerr.BrokerIDNotRegistered.Code, unknown.ErrorCode)
 }
 
 // What a latest offset costs now that a majority confirms it.
 func BenchmarkLatestOffset(b *testing.B) {
-	node, err := broker.Start(b.Context(), broker.Config{
-		DataDir: b.TempDir(), KafkaAddr: "127.0.0.1:0", AdminAddr: "127.0.0.1:0", RaftAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0",
-	})
-	require.NoError(b, err)
-	defer node.Close(context.Background())
-	cl, err := newClient(kgo.SeedBrokers(node.Addrs().Kafka))
+	node := brokertest.Start(b, brokertest.Quiet)
+	cl, err := brokertest.NewClient(kgo.SeedBrokers(node.Addrs().Kafka))
 	require.NoError(b, err)
 	defer cl.Close()
-	_, err = createWithin(b.Context(), kadm.NewClient(cl), 1, 1, nil, "t")
+	_, err = brokertest.CreateTopic(b.Context(), kadm.NewClient(cl), 1, 1, nil, "t")
 	require.NoError(b, err)
 	for name, at := range map[string]int64{"latest": -1, "earliest": -2} {
 		req := kmsg.NewPtrListOffsetsRequest()
@@ -362,16 +291,16 @@ func BenchmarkLatestOffset(b *testing.B) {
 func TestNewTopicsKeepNobodyWaiting(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	c.stop(1)
-	c.stop(2)
+	c := brokertest.StartCluster(t, 3)
+	c.Stop(1)
+	c.Stop(2)
 	req := &kmsg.MetadataRequest{Version: 9, AllowAutoTopicCreation: true}
 	for i := range 20 {
 		topic := kmsg.NewMetadataRequestTopic()
 		topic.Topic = new(fmt.Sprint("new", i))
 		req.Topics = append(req.Topics, topic)
 	}
-	for _, topic := range ask[*kmsg.MetadataResponse](dial(t, c.b[0]), req).Topics {
+	for _, topic := range brokertest.Request[*kmsg.MetadataResponse](brokertest.Dial(t, c.Nodes[0]), req).Topics {
 		require.Equal(t, kerr.UnknownTopicOrPartition.Code, topic.ErrorCode)
 	}
 }
@@ -381,12 +310,12 @@ func TestNewTopicsKeepNobodyWaiting(t *testing.T) {
 func TestEverybodyMayDoEverything(t *testing.T) {
 	t.Parallel()
 	const topicBits, clusterBits, groupBits, notAsked = 3576, 8096, 3400, -2147483648
-	b := start(t, t.TempDir())
-	defer closeBroker(t, b)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	b := brokertest.Start(t)
+	defer brokertest.Stop(t, b)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl := client(t, b)
-	_, err := createWithin(ctx, kadm.NewClient(cl), 1, 1, nil, "t")
+	cl := brokertest.Client(t, b)
+	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(cl), 1, 1, nil, "t")
 	require.NoError(t, err)
 	for _, asked := range []bool{false, true} {
 		want := func(bits int32) int32 {
@@ -397,11 +326,11 @@ func TestEverybodyMayDoEverything(t *testing.T) {
 		}
 		m := kmsg.NewPtrMetadataRequest()
 		m.IncludeTopicAuthorizedOperations = asked
-		metadata := askNode[*kmsg.MetadataResponse](ctx, t, cl, b.NodeID(), m)
+		metadata := brokertest.RequestTo[*kmsg.MetadataResponse](ctx, t, cl, b.NodeID(), m)
 		require.Equal(t, want(topicBits), metadata.Topics[0].AuthorizedOperations)
 		c := kmsg.NewPtrDescribeClusterRequest()
 		c.IncludeClusterAuthorizedOperations = asked
-		require.Equal(t, want(clusterBits), askNode[*kmsg.DescribeClusterResponse](ctx, t, cl, b.NodeID(), c).ClusterAuthorizedOperations)
+		require.Equal(t, want(clusterBits), brokertest.RequestTo[*kmsg.DescribeClusterResponse](ctx, t, cl, b.NodeID(), c).ClusterAuthorizedOperations)
 		require.NoError(t, kadm.NewClient(cl).CommitAllOffsets(ctx, "g", kadm.OffsetsFromRecords(kgo.Record{Topic: "t"})))
 		g := kmsg.NewPtrDescribeGroupsRequest()
 		g.Groups, g.IncludeAuthorizedOperations = []string{"g"}, asked
@@ -409,6 +338,6 @@ func TestEverybodyMayDoEverything(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want(groupBits), groups.Groups[0].AuthorizedOperations)
 	}
-	topics := askNode[*kmsg.DescribeTopicPartitionsResponse](ctx, t, cl, b.NodeID(), kmsg.NewPtrDescribeTopicPartitionsRequest())
+	topics := brokertest.RequestTo[*kmsg.DescribeTopicPartitionsResponse](ctx, t, cl, b.NodeID(), kmsg.NewPtrDescribeTopicPartitionsRequest())
 	require.EqualValues(t, topicBits, topics.Topics[0].AuthorizedOperations)
 }

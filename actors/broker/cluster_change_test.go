@@ -1,9 +1,7 @@
 package broker_test
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"path/filepath"
@@ -16,79 +14,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/protocol/adminapi"
 )
-
-// adminRequest speaks to a node's admin address.
-func adminRequest(ctx context.Context, t *testing.T, b *broker.Broker, method, path string, in, out any) (status int, failure string) {
-	t.Helper()
-	body, err := json.Marshal(in)
-	require.NoError(t, err)
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+b.Addrs().Admin+path, bytes.NewReader(body))
-	require.NoError(t, err)
-	req.Header.Set("Content-Type", "application/json")
-	resp, err := http.DefaultClient.Do(req)
-	require.NoError(t, err)
-	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusOK {
-		require.NoError(t, json.NewDecoder(resp.Body).Decode(out))
-		return resp.StatusCode, ""
-	}
-	var f struct{ Error string }
-	require.NoError(t, json.NewDecoder(resp.Body).Decode(&f))
-	return resp.StatusCode, f.Error
-}
-
-// status returns what a node says of the cluster, as it is now.
-func status(ctx context.Context, t *testing.T, b *broker.Broker) *adminapi.Cluster {
-	t.Helper()
-	b.CatchUp(ctx)
-	var c adminapi.Cluster
-	code, failure := adminRequest(ctx, t, b, http.MethodGet, "/api/v1/cluster", nil, &c)
-	require.Equal(t, http.StatusOK, code, failure)
-	return &c
-}
-
-// pursue repeats a change until it is done.
-func pursue(ctx context.Context, t *testing.T, b *broker.Broker, c adminapi.Change) {
-	t.Helper()
-	var last []any // answer
-	eventually(t, func() bool {
-		var p adminapi.Progress
-		code, failure := adminRequest(ctx, t, b, http.MethodPost, "/api/v1/cluster/"+c.Action, c, &p)
-		require.NotEqual(t, http.StatusConflict, code, failure)
-		last = []any{code, failure, p}
-		return code == http.StatusOK && p.Done
-	}, "%+v, the last answer: %+v", c, &last)
-}
-
-// refused asks for a change that cannot be, and returns why. Between two leaders of the metadata no
-// node knows.
-func refused(ctx context.Context, t *testing.T, b *broker.Broker, c adminapi.Change) string {
-	t.Helper()
-	for {
-		code, failure := adminRequest(ctx, t, b, http.MethodPost, "/api/v1/cluster/"+c.Action, c, &adminapi.Progress{})
-		if code == http.StatusServiceUnavailable && ctx.Err() == nil {
-			continue
-		}
-		require.Equal(t, http.StatusConflict, code, failure)
-		return failure
-	}
-}
 
 // Without a leader of the metadata a node cannot know if there is something to do.
 func TestChangeNeedsPresentMetadata(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	undrain := adminapi.Change{Action: adminapi.ActionUndrain, Node: "1"}
-	pursue(ctx, t, c.b[0], undrain)
-	c.stop(1)
-	c.stop(2)
-	code, failure := adminRequest(ctx, t, c.b[0], http.MethodPost, "/api/v1/cluster/undrain", undrain, &adminapi.Progress{})
+	brokertest.ApplyChange(ctx, t, c.Nodes[0], undrain)
+	c.Stop(1)
+	c.Stop(2)
+	code, failure := brokertest.JSON(ctx, t, c.Nodes[0], http.MethodPost, "/api/v1/cluster/undrain", undrain, &adminapi.Progress{})
 	require.Equal(t, http.StatusServiceUnavailable, code)
 	require.Contains(t, failure, "metadata: no leader to confirm what this node knows")
 }
@@ -100,94 +42,93 @@ func TestChangeNeedsPresentMetadata(t *testing.T) {
 func TestNodesAreDrainedAndRemoved(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	require.Contains(t, refused(ctx, t, c.b[0], adminapi.Change{Action: adminapi.ActionDrain, Node: "3"}), "no other live broker can take over the replica of broker 3")
-	require.Contains(t, refused(ctx, t, c.b[0], adminapi.Change{Action: adminapi.ActionRemove, Node: "3"}), "is running")
-	require.Contains(t, refused(ctx, t, c.b[0], adminapi.Change{Action: adminapi.ActionRemove, Node: "nobody"}), "there is no node nobody")
-	require.Contains(t, refused(ctx, t, c.b[0], adminapi.Change{Action: adminapi.ActionTransfer, Shard: 99, Node: "1"}), "there is no shard 99")
+	require.Contains(t, brokertest.RejectedChange(ctx, t, c.Nodes[0], adminapi.Change{Action: adminapi.ActionDrain, Node: "3"}), "no other live broker can take over the replica of broker 3")
+	require.Contains(t, brokertest.RejectedChange(ctx, t, c.Nodes[0], adminapi.Change{Action: adminapi.ActionRemove, Node: "3"}), "is running")
+	require.Contains(t, brokertest.RejectedChange(ctx, t, c.Nodes[0], adminapi.Change{Action: adminapi.ActionRemove, Node: "nobody"}), "there is no node nobody")
+	require.Contains(t, brokertest.RejectedChange(ctx, t, c.Nodes[0], adminapi.Change{Action: adminapi.ActionTransfer, Shard: 99, Node: "1"}), "there is no shard 99")
 
-	cl, err := newClient(c.seeds(), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	cl, err := brokertest.NewClient(c.Seeds(), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	require.NoError(t, err)
 	defer cl.Close()
-	_, err = createWithin(ctx, kadm.NewClient(cl), 6, 3, nil, "t")
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 6, 3, nil, "t")
 	require.NoError(t, err)
-	acked := make(map[spot]string)
+	acked := make(brokertest.Acked)
 	sent := 0
 	produce := func() {
 		t.Helper()
 		for range 60 {
 			r := &kgo.Record{Topic: "t", Value: fmt.Appendf(nil, "v%d", sent)}
 			require.NoError(t, cl.ProduceSync(ctx, r).FirstErr())
-			acked[spot{r.Partition, r.Offset}] = string(r.Value)
+			acked[brokertest.PositionOf(r)] = string(r.Value)
 			sent++
 		}
 	}
 	produce()
 
-	cfg := c.joiner()
-	late, err := broker.Start(ctx, cfg)
-	require.NoError(t, err)
+	cfg := c.JoinConfig()
+	late := brokertest.StartConfig(t, cfg)
 	defer func() {
 		if late != nil {
-			closeBroker(t, late)
+			brokertest.Stop(t, late)
 		}
 	}()
-	i3, third := c.byNode(3)
-	_, first := c.byNode(1)
-	pursue(ctx, t, first, adminapi.Change{Action: adminapi.ActionDrain, Node: "3"})
+	i3, third := c.ByID(3)
+	_, first := c.ByID(1)
+	brokertest.ApplyChange(ctx, t, first, adminapi.Change{Action: adminapi.ActionDrain, Node: "3"})
 	produce()
-	for _, n := range status(ctx, t, first).Nodes {
+	for _, n := range brokertest.Status(ctx, t, first).Nodes {
 		if n.ID == 3 {
 			require.Zero(t, n.Leads)
 			require.Equal(t, 1, n.Replicas, "the metadata")
 		}
 	}
 	leadersAreTold(ctx, t, cl, 3)
-	pursue(ctx, t, first, adminapi.Change{Action: adminapi.ActionRebalance})
-	leads(t, status(ctx, t, first))
+	brokertest.ApplyChange(ctx, t, first, adminapi.Change{Action: adminapi.ActionRebalance})
+	leads(t, brokertest.Status(ctx, t, first))
 
 	// A drained node gets nothing, whoever looks for a place, until it is told.
-	require.Contains(t, strings.Join(status(ctx, t, first).Problems, "\n"), "is drained and gets nothing new until 'chronik cluster undrain 3'")
-	_, err = createWithin(ctx, kadm.NewClient(cl), 6, 3, nil, "after")
+	require.Contains(t, strings.Join(brokertest.Status(ctx, t, first).Problems, "\n"), "is drained and gets nothing new until 'chronik cluster undrain 3'")
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 6, 3, nil, "after")
 	require.NoError(t, err)
 	require.NotContains(t, hosts(ctx, t, cl, "after"), int32(3))
-	require.Contains(t, refused(ctx, t, first, adminapi.Change{Action: adminapi.ActionDrain, Node: "4"}), "no other live broker can take")
-	pursue(ctx, t, late, adminapi.Change{Action: adminapi.ActionUndrain, Node: "3"})
+	require.Contains(t, brokertest.RejectedChange(ctx, t, first, adminapi.Change{Action: adminapi.ActionDrain, Node: "4"}), "no other live broker can take")
+	brokertest.ApplyChange(ctx, t, late, adminapi.Change{Action: adminapi.ActionUndrain, Node: "3"})
 
 	// What was drained comes back: the fourth node's replicas go to the third.
-	pursue(ctx, t, third, adminapi.Change{Action: adminapi.ActionDrain, Node: "4"})
+	brokertest.ApplyChange(ctx, t, third, adminapi.Change{Action: adminapi.ActionDrain, Node: "4"})
 	produce()
 	leadersAreTold(ctx, t, cl, 4)
-	pursue(ctx, t, third, adminapi.Change{Action: adminapi.ActionUndrain, Node: "4"})
-	require.Contains(t, refused(ctx, t, third, adminapi.Change{Action: adminapi.ActionRemove, Node: "3", Force: true}), "cannot remove itself")
+	brokertest.ApplyChange(ctx, t, third, adminapi.Change{Action: adminapi.ActionUndrain, Node: "4"})
+	require.Contains(t, brokertest.RejectedChange(ctx, t, third, adminapi.Change{Action: adminapi.ActionRemove, Node: "3", Force: true}), "cannot remove itself")
 	told := make(chan error, 1)
 	go func() { // as the program does
 		err := <-third.Fatal()
-		c.stop(i3)
+		c.Stop(i3)
 		told <- err
 	}()
-	pursue(ctx, t, late, adminapi.Change{Action: adminapi.ActionRemove, Node: "3", Force: true})
+	brokertest.ApplyChange(ctx, t, late, adminapi.Change{Action: adminapi.ActionRemove, Node: "3", Force: true})
 	require.ErrorIs(t, <-told, broker.ErrRemoved)
 	produce()
-	pursue(ctx, t, late, adminapi.Change{Action: adminapi.ActionRemove, Node: "3"}) // again
+	brokertest.ApplyChange(ctx, t, late, adminapi.Change{Action: adminapi.ActionRemove, Node: "3"}) // again
 
 	// Stopped, and removed without a replacement.
-	i2, _ := c.byNode(2)
-	c.stop(i2)
-	eventually(t, func() bool {
+	i2, _ := c.ByID(2)
+	c.Stop(i2)
+	brokertest.Eventually(t, func() bool {
 		var p adminapi.Progress
-		code, _ := adminRequest(ctx, t, first, http.MethodPost, "/api/v1/cluster/remove", adminapi.Change{Node: "2"}, &p)
+		code, _ := brokertest.JSON(ctx, t, first, http.MethodPost, "/api/v1/cluster/remove", adminapi.Change{Node: "2"}, &p)
 		return code == http.StatusOK && p.Done
 	})
 	produce()
-	s := status(ctx, t, first)
+	s := brokertest.Status(ctx, t, first)
 	require.Len(t, s.Nodes, 2)
-	require.Contains(t, refused(ctx, t, first, adminapi.Change{Action: adminapi.ActionRemove, Node: "4", Force: false}), "is running")
-	readAll(ctx, t, kgo.SeedBrokers(first.Addrs().Kafka, late.Addrs().Kafka), acked)
+	require.Contains(t, brokertest.RejectedChange(ctx, t, first, adminapi.Change{Action: adminapi.ActionRemove, Node: "4", Force: false}), "is running")
+	brokertest.ReadAll(ctx, t, kgo.SeedBrokers(first.Addrs().Kafka, late.Addrs().Kafka), acked)
 
-	_, err = broker.Start(ctx, c.cfgs[i3])
+	_, err = broker.Start(ctx, c.Configs[i3])
 	require.ErrorIs(t, err, broker.ErrRemoved, "a removed node does not come back")
 }
 
@@ -195,8 +136,8 @@ func TestNodesAreDrainedAndRemoved(t *testing.T) {
 // leaders.
 func leadersAreTold(ctx context.Context, t *testing.T, cl *kgo.Client, node int32) {
 	t.Helper()
-	eventually(t, func() bool {
-		for _, p := range metadataOf(ctx, t, cl, node, "t") {
+	brokertest.Eventually(t, func() bool {
+		for _, p := range brokertest.PartitionsAt(ctx, t, cl, node, "t") {
 			if p.Leader <= 0 || p.Leader == node {
 				return false
 			}
@@ -231,38 +172,38 @@ func leads(t *testing.T, c *adminapi.Cluster) {
 func TestShardsMadeForATopicGoWithIt(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrioWith(t, func(cfg *broker.Config) { cfg.RetireShardAfter = 3 * time.Second })
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) { cfg.RetireShardAfter = 3 * time.Second })
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl, err := newClient(c.seeds())
+	cl, err := brokertest.NewClient(c.Seeds())
 	require.NoError(t, err)
 	defer cl.Close()
 	const usual = 7 // the metadata, and for each node one with data and one of coordinators
-	shards := func() []adminapi.Shard { return status(ctx, t, c.b[0]).Shards }
-	eventually(t, func() bool { return len(shards()) == usual })
-	_, err = createWithin(ctx, kadm.NewClient(cl), 6, 1, nil, "t")
+	shards := func() []adminapi.Shard { return brokertest.Status(ctx, t, c.Nodes[0]).Shards }
+	brokertest.Eventually(t, func() bool { return len(shards()) == usual })
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 6, 1, nil, "t")
 	require.NoError(t, err)
 	require.NoError(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr())
-	eventually(t, func() bool { return len(shards()) == usual+3 })
+	brokertest.Eventually(t, func() bool { return len(shards()) == usual+3 })
 	made := shards()[usual:]
 	files := func(i int) (n int) {
 		for _, s := range made {
-			dirs, err := filepath.Glob(filepath.Join(c.cfgs[i].DataDir, "replicas", fmt.Sprintf("s%d", s.ID), "*"))
+			dirs, err := filepath.Glob(filepath.Join(c.Configs[i].DataDir, "replicas", fmt.Sprintf("s%d", s.ID), "*"))
 			require.NoError(t, err)
 			n += len(dirs)
 		}
 		return n
 	}
-	eventually(t, func() bool { return files(0) == 1 && files(1) == 1 && files(2) == 1 })
+	brokertest.Eventually(t, func() bool { return files(0) == 1 && files(1) == 1 && files(2) == 1 })
 	deleted, err := kadm.NewClient(cl).DeleteTopics(ctx, "t")
 	require.NoError(t, err)
 	require.NoError(t, deleted["t"].Err)
-	eventually(t, func() bool {
+	brokertest.Eventually(t, func() bool {
 		return len(shards()) == usual && files(0)+files(1)+files(2) == 0
 	})
 
 	// The same replicas can be asked for again.
-	_, err = createWithin(ctx, kadm.NewClient(cl), 1, 1, nil, "next")
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 1, 1, nil, "next")
 	require.NoError(t, err)
 	require.NoError(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "next", Value: []byte("x")}).FirstErr())
 }

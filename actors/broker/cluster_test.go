@@ -2,10 +2,7 @@ package broker_test
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"math/rand/v2"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -21,159 +17,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
-	"chronik/chaos/process"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
-	"chronik/protocol/adminapi"
 )
-
-// trio is three brokers of one cluster, each on a directory of its own.
-type trio struct {
-	t    *testing.T
-	cfgs []broker.Config
-	b    []*broker.Broker
-}
-
-// freePort returns an address for a node that others are told before it runs.
-func freePort(t *testing.T) string {
-	t.Helper()
-	addr, err := process.FreeAddr(rand.New(rand.NewPCG(rand.Uint64(), 0)))
-	require.NoError(t, err)
-	return addr
-}
-
-func nodeConfig(t *testing.T) broker.Config {
-	return broker.Config{
-		DataDir: t.TempDir(), KafkaAddr: "127.0.0.1:0", AdminAddr: "127.0.0.1:0", RaftAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0",
-		DataShardsPerNode: 1, OffsetsPartitions: 3, TailBytes: 16 << 20,
-		ShutdownTimeout: time.Minute, // a busy machine needs longer than a node may take
-		Logger:          zerolog.New(zerolog.NewTestWriter(t)).Level(zerolog.WarnLevel),
-	}
-}
-
-func startTrio(t *testing.T) *trio {
-	t.Helper()
-	return startTrioWith(t, func(*broker.Config) {})
-}
-
-func startTrioWith(t *testing.T, change func(*broker.Config)) *trio {
-	t.Helper()
-	c := &trio{t: t, b: make([]*broker.Broker, 3)}
-	first := freePort(t)
-	for i := range 3 {
-		cfg := nodeConfig(t)
-		cfg.Expect, cfg.Join = 3, []string{first}
-		if i == 0 {
-			cfg.GossipAddr = first
-		}
-		change(&cfg)
-		c.cfgs = append(c.cfgs, cfg)
-	}
-	c.start(0, 1, 2)
-	t.Cleanup(func() {
-		if t.Failed() {
-			c.tell()
-		}
-		c.stopAll()
-	})
-	return c
-}
-
-// tell logs how each node sees the cluster: what a test waited for in vain.
-func (c *trio) tell() {
-	for i, b := range c.b {
-		if b == nil {
-			c.t.Logf("node %d does not run", i+1)
-			continue
-		}
-		resp, err := (&http.Client{Timeout: 10 * time.Second}).Get("http://" + b.Addrs().Admin + "/api/v1/cluster")
-		if err != nil {
-			c.t.Logf("node %d: %v", i+1, err)
-			continue
-		}
-		var seen adminapi.Cluster
-		err = json.NewDecoder(resp.Body).Decode(&seen)
-		resp.Body.Close()
-		c.t.Logf("node %d: %s, controller %d, %d moves, %q %v", i+1, resp.Status, seen.Controller, len(seen.Moves), seen.Problems, err)
-		for _, s := range seen.Shards {
-			var members []string
-			for _, r := range s.Replicas {
-				members = append(members, fmt.Sprintf("%d %s", r.Node, r.Role))
-			}
-			c.t.Logf("  shard %d (%s, %d partitions): leader %d, term %d, members %v", s.ID, s.Kind, s.Partitions, s.Leader, s.Term, members)
-		}
-	}
-}
-
-// start starts nodes at the same time: they need each other.
-func (c *trio) start(nodes ...int) {
-	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
-	defer cancel()
-	errs := make([]error, len(c.b))
-	var wg sync.WaitGroup
-	for _, i := range nodes {
-		wg.Go(func() { c.b[i], errs[i] = broker.Start(ctx, c.cfgs[i]) })
-	}
-	wg.Wait()
-	for _, err := range errs {
-		require.NoError(c.t, err)
-	}
-}
-
-// joiner returns the configuration of one more node.
-func (c *trio) joiner() broker.Config {
-	cfg := nodeConfig(c.t)
-	cfg.Join = []string{c.b[0].Addrs().Gossip}
-	return cfg
-}
-
-// stopAll stops the nodes at the same time: one after the other would hand over what it leads.
-func (c *trio) stopAll() {
-	var wg sync.WaitGroup
-	for i := range c.b {
-		wg.Go(func() { c.stop(i) })
-	}
-	wg.Wait()
-}
-
-func (c *trio) stop(i int) {
-	if c.b[i] == nil {
-		return
-	}
-	if err := c.b[i].Close(context.Background()); err != nil {
-		c.t.Errorf("stop node %d: %v", i, err)
-	}
-	c.b[i] = nil
-}
-
-func (c *trio) seeds() kgo.Opt {
-	var addrs []string
-	for _, b := range c.b {
-		if b != nil {
-			addrs = append(addrs, b.Addrs().Kafka)
-		}
-	}
-	return kgo.SeedBrokers(addrs...)
-}
 
 // Three nodes form one cluster. A topic with three replicas keeps taking records
 // while each node is stopped and started again, and all of them are read back
 // once and in order.
 func TestThreeNodesSurviveARollingRestart(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t)
-	require.Equal(t, c.b[0].ClusterID(), c.b[1].ClusterID())
-	require.Equal(t, c.b[0].ClusterID(), c.b[2].ClusterID())
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	require.Equal(t, c.Nodes[0].ClusterID(), c.Nodes[1].ClusterID())
+	require.Equal(t, c.Nodes[0].ClusterID(), c.Nodes[2].ClusterID())
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl, err := newClient(c.seeds(), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	cl, err := brokertest.NewClient(c.Seeds(), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	require.NoError(t, err)
 	defer cl.Close()
-	_, err = createWithin(ctx, kadm.NewClient(cl), 4, 3, nil, "t")
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 4, 3, nil, "t")
 	require.NoError(t, err)
 
 	work, stop := context.WithCancel(ctx)
-	acked := make(map[spot]string)
+	acked := make(brokertest.Acked)
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -185,7 +50,7 @@ func TestThreeNodesSurviveARollingRestart(t *testing.T) {
 				return
 			}
 			mu.Lock()
-			acked[spot{r.Partition, r.Offset}] = v
+			acked[brokertest.PositionOf(r)] = v
 			mu.Unlock()
 		}
 	})
@@ -196,15 +61,15 @@ func TestThreeNodesSurviveARollingRestart(t *testing.T) {
 	}
 	for i := range 3 {
 		want := count() + 50
-		eventually(t, func() bool { return count() >= want })
-		c.stop(i)
+		brokertest.Eventually(t, func() bool { return count() >= want })
+		c.Stop(i)
 		want = count() + 50
-		eventually(t, func() bool { return count() >= want })
-		c.start(i)
+		brokertest.Eventually(t, func() bool { return count() >= want })
+		c.Start(i)
 	}
 	stop()
 	wg.Wait()
-	readAll(ctx, t, c.seeds(), acked)
+	brokertest.ReadAll(ctx, t, c.Seeds(), acked)
 }
 
 // A node that is stopped answers its clients until they know who leads now: it
@@ -214,38 +79,38 @@ func TestThreeNodesSurviveARollingRestart(t *testing.T) {
 func TestStoppingNodeRedirectsItsClients(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl, err := newClient(c.seeds())
+	cl, err := brokertest.NewClient(c.Seeds())
 	require.NoError(t, err)
 	defer cl.Close()
-	_, err = createWithin(ctx, kadm.NewClient(cl), 1, 3, nil, "t")
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 1, 3, nil, "t")
 	require.NoError(t, err)
 	for {
-		leader := leaderOf(ctx, t, c)
+		leader := c.Leader(ctx)
 		told, silence := askWhileItStops(t, c, leader)
 		if told == 5 {
 			return
 		}
 		require.Greater(t, silence, 400*time.Millisecond, "told %d times, and left alone", told)
 		require.NoError(t, ctx.Err())
-		c.start(leader)
+		c.Start(leader)
 	}
 }
 
 // askWhileItStops stops a node and asks it for what it led. It returns how often it said that
 // it does not lead, five times at most, and the longest time from a question to the next one's end.
-func askWhileItStops(t *testing.T, c *trio, leader int) (told int, silence time.Duration) {
+func askWhileItStops(t *testing.T, c *brokertest.Cluster, leader int) (told int, silence time.Duration) {
 	t.Helper()
-	r := dial(t, c.b[leader])
+	r := brokertest.Dial(t, c.Nodes[leader])
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { c.stop(leader) })
+	wg.Go(func() { c.Stop(leader) })
 	for last := time.Now(); told < 5; {
 		asked := time.Now()
-		r.send(fetchRequest("t", 0, 0, 0))
-		body, err := r.frameOrEnd()
+		r.Send(brokertest.FetchRequest("t", 0, 0, 0))
+		body, err := r.TryReadFrame()
 		silence, last = max(silence, time.Since(last)), asked
 		if err != nil {
 			break
@@ -260,46 +125,25 @@ func askWhileItStops(t *testing.T, c *trio, leader int) (told int, silence time.
 	return told, silence
 }
 
-// readAll reads the topic t and compares it with what was acknowledged.
-func readAll(ctx context.Context, t *testing.T, seeds kgo.Opt, acked map[spot]string) {
-	t.Helper()
-	cl, err := newClient(seeds, kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	require.NoError(t, err)
-	defer cl.Close()
-	got := make(map[spot]string)
-	values := make(map[string]bool)
-	for len(got) < len(acked) {
-		fs := cl.PollFetches(ctx)
-		require.NoError(t, ctx.Err(), "read %d of %d", len(got), len(acked))
-		fs.EachRecord(func(r *kgo.Record) {
-			require.False(t, values[string(r.Value)], "%s twice", r.Value)
-			values[string(r.Value)] = true
-			got[spot{r.Partition, r.Offset}] = string(r.Value)
-		})
-	}
-	require.Equal(t, acked, got)
-}
-
 // A node that is started later joins by any member's address and is told of all
 // topics.
 func TestNodeJoinsLater(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl := client(t, c.b[0])
-	_, err := createWithin(ctx, kadm.NewClient(cl), 3, 3, nil, "t")
+	cl := brokertest.Client(t, c.Nodes[0])
+	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(cl), 3, 3, nil, "t")
 	require.NoError(t, err)
-	cfg := nodeConfig(t)
-	cfg.Join = []string{c.b[2].Addrs().Gossip}
-	late, err := broker.Start(ctx, cfg)
-	require.NoError(t, err)
-	defer closeBroker(t, late)
-	require.Equal(t, c.b[0].ClusterID(), late.ClusterID())
+	cfg := brokertest.Config(t, brokertest.Small)
+	cfg.Join = []string{c.Nodes[2].Addrs().Gossip}
+	late := brokertest.StartConfig(t, cfg)
+	defer brokertest.Stop(t, late)
+	require.Equal(t, c.Nodes[0].ClusterID(), late.ClusterID())
 	require.EqualValues(t, 4, late.NodeID())
-	admin := kadm.NewClient(client(t, late))
-	eventually(t, func() bool {
+	admin := kadm.NewClient(brokertest.Client(t, late))
+	brokertest.Eventually(t, func() bool {
 		m, err := admin.Metadata(ctx, "t")
 		require.NoError(t, err)
 		leaders := 0
@@ -317,38 +161,36 @@ func TestNodeJoinsLater(t *testing.T) {
 func TestExpectedNodesThatNeverComeAreNamed(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	cfg := nodeConfig(t)
+	cfg := brokertest.Config(t, brokertest.Small)
 	cfg.Expect, cfg.FormTimeout = 3, 300*time.Millisecond
 	_, err := broker.Start(t.Context(), cfg)
 	require.ErrorContains(t, err, "waiting for 3 new nodes to form a cluster, 1 are here")
-	cfg.Expect, cfg.Join, cfg.FormTimeout = 0, []string{freePort(t)}, 300*time.Millisecond
+	cfg.Expect, cfg.Join, cfg.FormTimeout = 0, []string{brokertest.FreeAddr(t)}, 300*time.Millisecond
 	_, err = broker.Start(t.Context(), cfg)
 	require.ErrorContains(t, err, "waiting for a node of the cluster to join")
 	cfg.Join, cfg.FormTimeout = nil, time.Minute
 	b, err := broker.Start(t.Context(), cfg)
 	require.NoError(t, err, "the directory can still be used alone")
-	closeBroker(t, b)
+	brokertest.Stop(t, b)
 }
 
 // Members of two clusters never merge, both go on, and who was to join the other says why not.
 func TestForeignClusterIsRefused(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	one, err := broker.Start(t.Context(), nodeConfig(t))
+	one, err := broker.Start(t.Context(), brokertest.Config(t, brokertest.Small))
 	require.NoError(t, err)
-	defer closeBroker(t, one)
-	cfg := nodeConfig(t)
-	two, err := broker.Start(t.Context(), cfg)
-	require.NoError(t, err)
-	closeBroker(t, two)
+	defer brokertest.Stop(t, one)
+	cfg := brokertest.Config(t, brokertest.Small)
+	two := brokertest.StartConfig(t, cfg)
+	brokertest.Stop(t, two)
 	cfg.Join = []string{one.Addrs().Gossip}
-	two, err = broker.Start(t.Context(), cfg)
-	require.NoError(t, err)
-	defer closeBroker(t, two)
+	two = brokertest.StartConfig(t, cfg)
+	defer brokertest.Stop(t, two)
 	require.NotEqual(t, one.ClusterID(), two.ClusterID())
-	require.Contains(t, ready(t, two), cfg.Join[0]+" was not joined: another cluster: this node belongs to cluster "+two.ClusterID())
+	require.Contains(t, brokertest.AwaitReady(t, two), cfg.Join[0]+" was not joined: another cluster: this node belongs to cluster "+two.ClusterID())
 	for _, b := range []*broker.Broker{one, two} {
-		m, err := kadm.NewClient(client(t, b)).BrokerMetadata(t.Context())
+		m, err := kadm.NewClient(brokertest.Client(t, b)).BrokerMetadata(t.Context())
 		require.NoError(t, err)
 		require.Len(t, m.Brokers, 1)
 	}
@@ -358,18 +200,18 @@ func TestForeignClusterIsRefused(t *testing.T) {
 func TestCopiedDataDirIsRefused(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	cfg := nodeConfig(t)
-	raw, err := os.ReadFile(filepath.Join(c.cfgs[2].DataDir, "node.json"))
+	c := brokertest.StartCluster(t, 3)
+	cfg := brokertest.Config(t, brokertest.Small)
+	raw, err := os.ReadFile(filepath.Join(c.Configs[2].DataDir, "node.json"))
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(cfg.DataDir, "node.json"), raw, 0o600))
-	cfg.Join = c.cfgs[2].Join
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	cfg.Join = c.Configs[2].Join
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	_, err = broker.Start(ctx, cfg)
 	require.ErrorContains(t, err, "node name is taken")
-	cl := client(t, c.b[0])
-	_, err = createWithin(ctx, kadm.NewClient(cl), 3, 3, nil, "t")
+	cl := brokertest.Client(t, c.Nodes[0])
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 3, 3, nil, "t")
 	require.NoError(t, err)
 	for i := range 30 {
 		r := &kgo.Record{Topic: "t", Value: []byte(strings.Repeat("x", i))}

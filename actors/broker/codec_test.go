@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
@@ -18,9 +19,9 @@ import (
 // message.timestamp.type, fetched back as they are stored.
 func TestTopicDecidesCodecAndTimestamps(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
 	sent := time.Now().Add(-time.Minute).UnixMilli()
 	values := []string{strings.Repeat("a", 500), strings.Repeat("b", 500)}
 	codecs := []batch.Codec{batch.None, batch.Gzip, batch.Snappy, batch.LZ4, batch.Zstd}
@@ -29,7 +30,7 @@ func TestTopicDecidesCodecAndTimestamps(t *testing.T) {
 	} {
 		for _, stamp := range []string{"CreateTime", "LogAppendTime"} {
 			topic := compression + "-" + stamp
-			createTopic(t, r, topic, map[string]string{"compression.type": compression, "message.timestamp.type": stamp})
+			r.CreateTopic(topic, map[string]string{"compression.type": compression, "message.timestamp.type": stamp})
 			for offset, codec := range codecs {
 				want := stored
 				if compression == "producer" {
@@ -42,10 +43,10 @@ func TestTopicDecidesCodecAndTimestamps(t *testing.T) {
 				built, err := builder.Build()
 				require.NoError(t, err)
 				before := time.Now().UnixMilli()
-				told := ask[*kmsg.ProduceResponse](r, produceRequest(topic, map[int32][]byte{0: built})).Topics[0].Partitions[0]
+				told := brokertest.Request[*kmsg.ProduceResponse](r, brokertest.ProduceRequest(topic, map[int32][]byte{0: built})).Topics[0].Partitions[0]
 				require.Zero(t, told.ErrorCode)
 
-				got := batch.Batch(fetchOne(r, topic, 0, int64(2*offset), 0).RecordBatches)
+				got := batch.Batch(r.Fetch(topic, 0, int64(2*offset), 0).RecordBatches)
 				require.Equal(t, want, got.Codec(), "%s, sent as %v", topic, codec)
 				require.True(t, got.VerifyCRC())
 				first := sent
@@ -79,16 +80,16 @@ func TestTopicDecidesCodecAndTimestamps(t *testing.T) {
 func TestLargeCompressedBatchIsFoundByTime(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
 	sent := time.Now().UnixMilli()
 	builder := batch.NewBuilder(batch.Options{Codec: batch.Gzip})
 	require.NoError(t, builder.Append(sent, nil, make([]byte, 100<<20)))
 	built, err := builder.Build()
 	require.NoError(t, err)
-	require.Zero(t, produceOne(r, "t", 0, built).ErrorCode)
+	require.Zero(t, r.Produce("t", 0, built).ErrorCode)
 	found := listOffset(r, 7, "t", sent)
 	require.Zero(t, found.ErrorCode)
 	require.Equal(t, sent, found.Timestamp)

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/protocol/adminapi"
 	"chronik/wal/vfs"
@@ -36,10 +37,10 @@ func transact(ctx context.Context, producer *kgo.Client, value string, commit bo
 func TestFollowersServeCommittedRecords(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	c := startRacks(ctx, t, "")
-	producer, err := newClient(c.seeds(), kgo.TransactionalID("x"), kgo.DefaultProduceTopic("t"), kgo.TransactionTimeout(patience))
+	producer, err := brokertest.NewClient(c.Seeds(), kgo.TransactionalID("x"), kgo.DefaultProduceTopic("t"), kgo.TransactionTimeout(tier.Timeout))
 	require.NoError(t, err)
 	defer producer.Close()
 	require.NoError(t, transact(ctx, producer, "aborted", false))
@@ -48,10 +49,11 @@ func TestFollowersServeCommittedRecords(t *testing.T) {
 	require.NoError(t, producer.ProduceSync(ctx, kgo.StringRecord("open")).FirstErr())
 
 	var got kmsg.FetchResponseTopicPartition
-	eventually(t, func() bool {
-		req := fetchAs(17, "", c.id, -1)
-		req.IsolationLevel, req.Rack, req.MaxBytes = 1, c.cfgs[c.other].Rack, 1<<20
-		got = askNode[*kmsg.FetchResponse](ctx, t, c.cl, c.b[c.other].NodeID(), req).Topics[0].Partitions[0]
+	brokertest.Eventually(t, func() bool {
+		req := brokertest.FetchRequest("t", 0, 0, 0)
+		req.Topics[0].TopicID = c.id
+		req.IsolationLevel, req.Rack, req.MaxBytes = 1, c.Configs[c.other].Rack, 1<<20
+		got = brokertest.RequestTo[*kmsg.FetchResponse](ctx, t, c.cl, c.Nodes[c.other].NodeID(), req).Topics[0].Partitions[0]
 		return got.ErrorCode == 0 && got.HighWatermark == 5 && len(got.RecordBatches) > 0
 	})
 	require.EqualValues(t, 4, got.LastStableOffset)
@@ -66,21 +68,21 @@ func TestFollowersServeCommittedRecords(t *testing.T) {
 func TestCompactionForgetsAbortedTransactions(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	mem := vfs.NewMem(1)
 	change := func(cfg *broker.Config) {
 		cfg.CleanerInterval, cfg.CheckpointInterval, cfg.RetentionInterval = 50*time.Millisecond, 50*time.Millisecond, 50*time.Millisecond
 		cfg.SegmentBytes, cfg.DataShardsPerNode = 16<<10, 2
 	}
-	b := startOn(t, mem, change)
-	createTopic(t, dial(t, b), "t", map[string]string{"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"})
+	b := brokertest.Start(t, brokertest.OnFS(mem), change)
+	brokertest.Dial(t, b).CreateTopic("t", map[string]string{"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"})
 	written := make([][]string, 16)
 	var wg sync.WaitGroup
 	writing, stop := context.WithCancel(ctx)
 	defer stop()
 	for i := range written {
-		producer := client(t, b, kgo.TransactionalID(fmt.Sprint("x", i)), kgo.DefaultProduceTopic("t"), kgo.ProducerLinger(0), kgo.TransactionTimeout(patience))
+		producer := brokertest.Client(t, b, kgo.TransactionalID(fmt.Sprint("x", i)), kgo.DefaultProduceTopic("t"), kgo.ProducerLinger(0), kgo.TransactionTimeout(tier.Timeout))
 		wg.Go(func() {
 			for n := 0; writing.Err() == nil; n++ {
 				value, commit := fmt.Sprint(i, "/", n), n%10 == 0
@@ -94,25 +96,27 @@ func TestCompactionForgetsAbortedTransactions(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, func() bool { return t.Failed() || metric(t, b, "chronik_retention_aborted_expiries_total") > 0 })
+	brokertest.Eventually(t, func() bool {
+		return t.Failed() || brokertest.Metric(t, b, "chronik_retention_aborted_expiries_total") > 0
+	})
 	stop()
 	wg.Wait()
-	require.NoError(t, client(t, b).ProduceSync(ctx, &kgo.Record{Topic: "t", Key: []byte("last"), Value: []byte("last")}).FirstErr())
+	require.NoError(t, brokertest.Client(t, b).ProduceSync(ctx, &kgo.Record{Topic: "t", Key: []byte("last"), Value: []byte("last")}).FirstErr())
 	want := append(slices.Concat(written...), "last")
 	check := func() {
 		t.Helper()
-		reader := client(t, b, kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		reader := brokertest.Client(t, b, kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 		defer reader.Close()
-		require.ElementsMatch(t, want, values(ctx, t, reader, len(want)))
+		require.ElementsMatch(t, want, brokertest.PollValues(ctx, t, reader, len(want)))
 	}
 	check()
-	from := b.ShardOf("t")
-	require.NoError(t, b.BeginMove(ctx, "t", b.OtherShard("t")))
-	eventually(t, func() bool { return b.ShardOf("t") != from })
+	from := brokertest.Inspect(b).ShardOf("t")
+	require.NoError(t, brokertest.Inspect(b).BeginMove(ctx, "t", brokertest.Inspect(b).OtherShard("t")))
+	brokertest.Eventually(t, func() bool { return brokertest.Inspect(b).ShardOf("t") != from })
 	check()
-	closeBroker(t, b)
-	b = startOn(t, mem, change)
-	defer closeBroker(t, b)
+	brokertest.Stop(t, b)
+	b = brokertest.Start(t, brokertest.OnFS(mem), change)
+	defer brokertest.Stop(t, b)
 	check()
 }
 
@@ -121,16 +125,16 @@ func TestCompactionForgetsAbortedTransactions(t *testing.T) {
 func TestTransactionsComeWithTheUpgradeUnderLoad(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	mem := vfs.NewMem(1)
-	closeBroker(t, startOn(t, mem, func(cfg *broker.Config) { cfg.MaxLevel = 1 }))
-	b := startOn(t, mem, nil)
-	defer closeBroker(t, b)
-	createTopic(t, dial(t, b), "t", nil)
+	brokertest.Stop(t, brokertest.Start(t, brokertest.OnFS(mem), func(cfg *broker.Config) { cfg.MaxLevel = 1 }))
+	b := brokertest.Start(t, brokertest.OnFS(mem))
+	defer brokertest.Stop(t, b)
+	brokertest.Dial(t, b).CreateTopic("t", nil)
 	ages := map[string]*kversion.Versions{"2.4": kversion.V2_4_0(), "3.7": kversion.V3_7_0(), "new": kversion.Stable()}
 	producerOf := func(age string, opts ...kgo.Opt) *kgo.Client {
-		return client(t, b, append(opts, kgo.MaxVersions(ages[age]), kgo.DefaultProduceTopic("t"))...)
+		return brokertest.Client(t, b, append(opts, kgo.MaxVersions(ages[age]), kgo.DefaultProduceTopic("t"))...)
 	}
 	var (
 		mu   sync.Mutex
@@ -158,15 +162,15 @@ func TestTransactionsComeWithTheUpgradeUnderLoad(t *testing.T) {
 			}
 		})
 	}
-	pursue(ctx, t, b, adminapi.Change{Action: adminapi.ActionUpgrade})
+	brokertest.ApplyChange(ctx, t, b, adminapi.Change{Action: adminapi.ActionUpgrade})
 	for age := range ages {
-		producer := producerOf(age, kgo.TransactionalID(age), kgo.TransactionTimeout(patience))
+		producer := producerOf(age, kgo.TransactionalID(age), kgo.TransactionTimeout(tier.Timeout))
 		require.NoError(t, transact(ctx, producer, age+" aborted", false))
 		require.NoError(t, transact(ctx, producer, age+" committed", true))
 		note(age + " committed")
 	}
 	stop()
 	wg.Wait()
-	reader := client(t, b, kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	require.ElementsMatch(t, want, values(ctx, t, reader, len(want)))
+	reader := brokertest.Client(t, b, kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	require.ElementsMatch(t, want, brokertest.PollValues(ctx, t, reader, len(want)))
 }

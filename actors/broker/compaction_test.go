@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
+	"chronik/internal/tier"
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
@@ -24,17 +26,17 @@ import (
 // at their offsets, also after a restart; an idempotent producer goes on.
 func TestCompactedTopicKeepsLastRecords(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	disk := vfs.NewMem(1)
 	change := func(cfg *broker.Config) {
 		cfg.CleanerInterval, cfg.CheckpointInterval, cfg.Logger = 20*time.Millisecond, 20*time.Millisecond, zerolog.Nop()
 		cfg.SegmentBytes = 64 << 10
 	}
-	b := startOn(t, disk, change)
-	c := client(t, b, kgo.DefaultProduceTopic("table"), kgo.ProducerBatchCompression(kgo.Lz4Compression()))
+	b := brokertest.Start(t, brokertest.OnFS(disk), change)
+	c := brokertest.Client(t, b, kgo.DefaultProduceTopic("table"), kgo.ProducerBatchCompression(kgo.Lz4Compression()))
 	policy := "compact"
-	_, err := createWithin(ctx, kadm.NewClient(c), 1, 1, map[string]*string{"cleanup.policy": &policy}, "table")
+	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(c), 1, 1, map[string]*string{"cleanup.policy": &policy}, "table")
 	require.NoError(t, err)
 	const keys, perRound = 50, 500
 	last := make(map[string]string)
@@ -55,7 +57,7 @@ func TestCompactedTopicKeepsLastRecords(t *testing.T) {
 	}
 	// read returns how many records there are, after it has compared the last.
 	read := func() (n int) {
-		r := client(t, b, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"table": {0: kgo.NewOffset().AtStart()}}))
+		r := brokertest.Client(t, b, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"table": {0: kgo.NewOffset().AtStart()}}))
 		defer r.Close()
 		got := make(map[string]string)
 		at := int64(-1)
@@ -77,11 +79,11 @@ func TestCompactedTopicKeepsLastRecords(t *testing.T) {
 		produce()
 	}
 	c.Close()
-	closeBroker(t, b)
-	b = startOn(t, disk, change)
-	defer closeBroker(t, b)
+	brokertest.Stop(t, b)
+	b = brokertest.Start(t, brokertest.OnFS(disk), change)
+	defer brokertest.Stop(t, b)
 	require.LessOrEqual(t, int64(read()), end/2)
-	c = client(t, b, kgo.DefaultProduceTopic("table"))
+	c = brokertest.Client(t, b, kgo.DefaultProduceTopic("table"))
 	produce()
 	read()
 }
@@ -91,15 +93,15 @@ func TestCompactedTopicKeepsLastRecords(t *testing.T) {
 // rounds of which each is later than segment.ms.
 func TestCompactionStartsWhenItIsDue(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	b := startOn(t, vfs.NewMem(1), func(cfg *broker.Config) {
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) {
 		cfg.CleanerInterval, cfg.CheckpointInterval = 20*time.Millisecond, 24*time.Hour
 	})
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "t", map[string]string{"cleanup.policy": "compact", "segment.ms": "1000", "min.cleanable.dirty.ratio": "0.01"})
-	c, at := client(t, b, kgo.DefaultProduceTopic("t")), time.Now().Add(-time.Minute)
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", map[string]string{"cleanup.policy": "compact", "segment.ms": "1000", "min.cleanable.dirty.ratio": "0.01"})
+	c, at := brokertest.Client(t, b, kgo.DefaultProduceTopic("t")), time.Now().Add(-time.Minute)
 	write := func() (offset int64) {
 		record := &kgo.Record{Key: []byte("key"), Value: []byte("value"), Timestamp: at}
 		require.NoError(t, c.ProduceSync(ctx, record).FirstErr())
@@ -110,8 +112,8 @@ func TestCompactionStartsWhenItIsDue(t *testing.T) {
 		last := write()
 		at = at.Add(2 * time.Second)
 		write()
-		eventually(t, func() bool {
-			return batch.Batch(ask[*kmsg.FetchResponse](r, fetchRequest("t", 0, 0, 0)).Topics[0].Partitions[0].RecordBatches).BaseOffset() == last
+		brokertest.Eventually(t, func() bool {
+			return batch.Batch(brokertest.Request[*kmsg.FetchResponse](r, brokertest.FetchRequest("t", 0, 0, 0)).Topics[0].Partitions[0].RecordBatches).BaseOffset() == last
 		})
 		at = at.Add(time.Millisecond)
 	}

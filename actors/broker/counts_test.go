@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/wal/invariant"
 )
@@ -34,12 +35,12 @@ func TestExactlyAsManyRecordsAsProduced(t *testing.T) {
 	}
 	for _, n := range counts {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 			defer cancel()
-			b := start(t, t.TempDir())
-			defer closeBroker(t, b)
-			admin := client(t, b)
-			_, err := createWithin(ctx, kadm.NewClient(admin), countPartitions, 1, nil, countTopic)
+			b := brokertest.Start(t)
+			defer brokertest.Stop(t, b)
+			admin := brokertest.Client(t, b)
+			_, err := brokertest.CreateTopic(ctx, kadm.NewClient(admin), countPartitions, 1, nil, countTopic)
 			require.NoError(t, err)
 			sent := produceCounted(ctx, t, b, n)
 			consumeCounted(ctx, t, b, sent)
@@ -73,7 +74,7 @@ func produceCounted(ctx context.Context, t *testing.T, b *broker.Broker, n int) 
 		if i < n%countProducers {
 			sent[i]++
 		}
-		cl := client(t, b, kgo.DefaultProduceTopic(countTopic), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		cl := brokertest.Client(t, b, kgo.DefaultProduceTopic(countTopic), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		wg.Go(func() {
 			defer cl.Close()
 			for seq := range sent[i] {
@@ -96,7 +97,7 @@ func produceCounted(ctx context.Context, t *testing.T, b *broker.Broker, n int) 
 // consumeCounted reads the topic to its end and compares it with what was sent.
 func consumeCounted(ctx context.Context, t *testing.T, b *broker.Broker, sent []uint32) {
 	t.Helper()
-	cl := client(t, b, kgo.ConsumeTopics(countTopic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	cl := brokertest.Client(t, b, kgo.ConsumeTopics(countTopic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	ends, err := kadm.NewClient(cl).ListEndOffsets(ctx, countTopic)
 	require.NoError(t, err)
 	missing, want := int64(0), int64(0)

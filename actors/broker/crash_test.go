@@ -11,49 +11,21 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
-
-// startOn runs a broker on a file system of the test's own, on free ports.
-func startOn(t *testing.T, fsys vfs.FS, change func(*broker.Config)) *broker.Broker {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	cfg := broker.Config{
-		DataDir: "/data", KafkaAddr: "127.0.0.1:0", AdminAddr: "127.0.0.1:0", RaftAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0", FS: fsys,
-		Logger: zerolog.New(zerolog.NewTestWriter(t)).Level(zerolog.ErrorLevel),
-	}
-	if change != nil {
-		change(&cfg)
-	}
-	b, err := broker.Start(ctx, cfg)
-	require.NoError(t, err)
-	return b
-}
-
-func closeBroker(t *testing.T, b *broker.Broker) {
-	t.Helper()
-	require.NoError(t, b.Close(context.Background()))
-	require.Zero(t, b.HeldRequestBytes(), "what requests have claimed comes back")
-}
-
-type spot struct {
-	partition int32
-	offset    int64
-}
 
 // world is what clients of one line of crashes know: what was acknowledged
 // before the disk stopped.
 type world struct {
 	mu      sync.Mutex
-	acked   map[spot]string
+	acked   brokertest.Acked
 	commits int64 // the group's committed offset
 
 	// next numbers values. Copies share it: a disk may hold values that were
@@ -96,7 +68,7 @@ func (w *world) produce(ctx context.Context, cl *kgo.Client, rng *rand.Rand) {
 			}
 			w.mu.Lock()
 			defer w.mu.Unlock()
-			w.acked[spot{r.Partition, r.Offset}] = v
+			w.acked[brokertest.PositionOf(r)] = v
 		})
 	}
 }
@@ -124,7 +96,7 @@ func (w *world) commit(ctx context.Context, cl *kgo.Client) {
 // check reads everything back and compares it with what is known.
 func (w *world) check(ctx context.Context, t *testing.T, b *broker.Broker) {
 	t.Helper()
-	cl := client(t, b, kgo.ConsumeTopics(crashTopic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	cl := brokertest.Client(t, b, kgo.ConsumeTopics(crashTopic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	defer cl.Close()
 	admin := kadm.NewClient(cl)
 	ends, err := admin.ListEndOffsets(ctx, crashTopic)
@@ -134,8 +106,8 @@ func (w *world) check(ctx context.Context, t *testing.T, b *broker.Broker) {
 		require.NoError(t, o.Err)
 		missing += o.Offset
 	})
-	log := make(map[spot]string)
-	seen := make(map[string]spot)
+	log := make(brokertest.Acked)
+	seen := make(map[string]brokertest.Position)
 	next := make(map[int32]int64)
 	for missing > 0 {
 		fetches := cl.PollFetches(ctx)
@@ -146,7 +118,7 @@ func (w *world) check(ctx context.Context, t *testing.T, b *broker.Broker) {
 			require.Equal(t, next[r.Partition], r.Offset, "offsets of partition %d are not dense", r.Partition)
 			next[r.Partition]++
 			v, _, _ := bytes.Cut(r.Value, []byte(" "))
-			at := spot{r.Partition, r.Offset}
+			at := brokertest.PositionOf(r)
 			first, twice := seen[string(v)]
 			require.False(t, twice, "%s at %v and at %v", v, first, at)
 			log[at], seen[string(v)] = string(v), at
@@ -188,14 +160,14 @@ func TestR12NothingAcknowledgedIsLostByAPowerFailure(t *testing.T) {
 }
 
 func powerFailures(t *testing.T, seed uint64, crashes int) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	rng := rand.New(rand.NewPCG(seed, 7))
 	disk := vfs.NewMem(seed)
-	known := &world{acked: make(map[spot]string), next: new(atomic.Int64)}
-	b := startOn(t, disk, eagerly)
-	cl := client(t, b)
-	_, err := createWithin(ctx, kadm.NewClient(cl), crashPartitions, 1, nil, crashTopic)
+	known := &world{acked: make(brokertest.Acked), next: new(atomic.Int64)}
+	b := brokertest.Start(t, brokertest.OnFS(disk), eagerly)
+	cl := brokertest.Client(t, b)
+	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(cl), crashPartitions, 1, nil, crashTopic)
 	require.NoError(t, err)
 	for crash := range crashes {
 		disk, known = workUntil(ctx, t, b, disk, known, rng)
@@ -206,10 +178,10 @@ func powerFailures(t *testing.T, seed uint64, crashes int) {
 			disk.CrashTorn()
 		}
 		t.Logf("crash %d with %d records and commit %d acknowledged", crash, len(known.acked), known.commits)
-		b = startOn(t, disk, eagerly)
+		b = brokertest.Start(t, brokertest.OnFS(disk), eagerly)
 		known.check(ctx, t, b)
 	}
-	closeBroker(t, b)
+	brokertest.Stop(t, b)
 }
 
 // workUntil puts load on a broker, closes it, and returns a copy of its disk
@@ -220,14 +192,14 @@ func workUntil(ctx context.Context, t *testing.T, b *broker.Broker, disk *vfs.Me
 	work, stop := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	for range 2 {
-		cl := client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(300), kgo.ProducerLinger(0))
+		cl := brokertest.Client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(300), kgo.ProducerLinger(0))
 		own := rand.New(rand.NewPCG(rng.Uint64(), 0))
 		wg.Go(func() {
 			defer cl.Close()
 			w.produce(work, cl, own)
 		})
 	}
-	committer := client(t, b)
+	committer := brokertest.Client(t, b)
 	wg.Go(func() { w.commit(work, committer) })
 	more := w.count() + 1 + rng.IntN(4000)
 	tick := time.NewTicker(time.Millisecond)
@@ -242,7 +214,7 @@ func workUntil(ctx context.Context, t *testing.T, b *broker.Broker, disk *vfs.Me
 	known, copied := w.know(), disk
 	orderly := rng.IntN(4) == 0
 	if orderly {
-		closeBroker(t, b)
+		brokertest.Stop(t, b)
 	} else {
 		copied = disk.Clone()
 	}
@@ -252,6 +224,6 @@ func workUntil(ctx context.Context, t *testing.T, b *broker.Broker, disk *vfs.Me
 	if orderly {
 		return disk, w.know() // a closed client may still be telling of its last records
 	}
-	closeBroker(t, b)
+	brokertest.Stop(t, b)
 	return copied, known
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/wal"
 	"chronik/wal/checkpoint"
@@ -79,9 +80,9 @@ func flipMiddle(b []byte) []byte {
 func TestDamagedCheckpointIsRefused(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem(1)
-	b := startOn(t, disk, nil)
-	newWitness(t, b).serves()
-	closeBroker(t, b)
+	b := brokertest.Start(t, brokertest.OnFS(disk))
+	brokertest.NewCanary(t, b).Check()
+	brokertest.Stop(t, b)
 	files := filesIn(t, disk, "/data/replicas", ".full", ".delta")
 	require.GreaterOrEqual(t, len(files), 3, "metadata, data and coordination shards")
 	for _, file := range files {
@@ -89,7 +90,7 @@ func TestDamagedCheckpointIsRefused(t *testing.T) {
 			refused := func(change func(b []byte) []byte) error {
 				copied := disk.Clone()
 				rewrite(t, copied, file, change)
-				return startFails(t, broker.Config{DataDir: "/data", FS: copied, ShutdownTimeout: time.Second})
+				return brokertest.StartError(t, broker.Config{DataDir: "/data", FS: copied, ShutdownTimeout: time.Second})
 			}
 			var storage *broker.StorageError
 			var damage *checkpoint.CorruptionError
@@ -109,7 +110,7 @@ func TestDamagedCheckpointIsRefused(t *testing.T) {
 			require.ErrorContains(t, err, "use a newer chronik")
 		})
 	}
-	closeBroker(t, startOn(t, disk, nil))
+	brokertest.Stop(t, brokertest.Start(t, brokertest.OnFS(disk)))
 }
 
 // Goal: a start that fails does not give its directory up while a replica is still at work in it, and
@@ -119,17 +120,17 @@ func TestFailedStartKeepsADirectoryInUse(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	disk := vfs.NewMem(1)
-	b := startOn(t, disk, nil)
-	newWitness(t, b).serves()
-	closeBroker(t, b)
+	b := brokertest.Start(t, brokertest.OnFS(disk))
+	brokertest.NewCanary(t, b).Check()
+	brokertest.Stop(t, b)
 	slow, damaged := filesIn(t, disk, "/data/replicas/s2", ".full")[0], filesIn(t, disk, "/data/replicas/s3", ".full")[0]
 	rewrite(t, disk, damaged, flipMiddle)
 	fault, hang := vfs.NewFault(disk), make(chan struct{})
 	defer close(hang)
 	hanging := fault.Inject(vfs.Rule{Ops: vfs.OpRead, Path: slow, Hang: hang})
 	fault.Inject(vfs.Rule{Ops: vfs.OpRead, Path: damaged, Sleep: func() { <-hanging.Reached() }})
-	require.ErrorContains(t, startFails(t, broker.Config{DataDir: "/data", FS: fault, ShutdownTimeout: time.Second}), damaged)
-	require.ErrorIs(t, startFails(t, broker.Config{DataDir: "/data", FS: disk}), broker.ErrDataDirInUse)
+	require.ErrorContains(t, brokertest.StartError(t, broker.Config{DataDir: "/data", FS: fault, ShutdownTimeout: time.Second}), damaged)
+	require.ErrorIs(t, brokertest.StartError(t, broker.Config{DataDir: "/data", FS: disk}), broker.ErrDataDirInUse)
 }
 
 // onLine is a log that does something at each line.
@@ -145,7 +146,7 @@ func (do onLine) Write(line []byte) (int, error) {
 func TestFailureDuringAStopEndsIt(t *testing.T) {
 	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem(1))
-	b := startOn(t, fault, func(cfg *broker.Config) {
+	b := brokertest.Start(t, brokertest.OnFS(fault), func(cfg *broker.Config) {
 		cfg.Logger = zerolog.New(onLine(func(line []byte) {
 			if bytes.Contains(line, []byte(`"step":"checkpoint"`)) { // the one before Raft's
 				fault.Inject(vfs.Rule{Ops: vfs.OpWrite, Dir: "/data/wal", Err: syscall.EIO})
@@ -157,7 +158,7 @@ func TestFailureDuringAStopEndsIt(t *testing.T) {
 	select {
 	case err := <-closed:
 		require.Error(t, err)
-	case <-time.After(patience):
+	case <-time.After(tier.Timeout):
 		t.Fatal("the stop hangs")
 	}
 	require.ErrorIs(t, <-b.Fatal(), syscall.EIO)
@@ -170,15 +171,13 @@ func TestFailureDuringAStopEndsIt(t *testing.T) {
 func TestDamagedLogIsFatal(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem(1)
-	b := startOn(t, disk, nil)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
+	b := brokertest.Start(t, brokertest.OnFS(disk))
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
 	for i := range 40 { // the log's first file has 1 MiB
-		require.Zero(t, produceOne(r, "t", 0, records(fmt.Sprintf("%d-%s", i, strings.Repeat("v", 100_000)))).ErrorCode)
+		require.Zero(t, r.Produce("t", 0, brokertest.Batch(fmt.Sprintf("%d-%s", i, strings.Repeat("v", 100_000)))).ErrorCode)
 	}
-	copied := disk.Clone() // as if it had been killed now
-	closeBroker(t, b)
-	copied.Crash()
+	copied := brokertest.Crash(t, b, disk)
 	hit := false
 	for _, file := range filesIn(t, copied, "/data/wal", "") {
 		rewrite(t, copied, file, func(b []byte) []byte {
@@ -190,7 +189,7 @@ func TestDamagedLogIsFatal(t *testing.T) {
 		})
 	}
 	require.True(t, hit)
-	err := startFails(t, broker.Config{DataDir: "/data", FS: copied, ShutdownTimeout: time.Second})
+	err := brokertest.StartError(t, broker.Config{DataDir: "/data", FS: copied, ShutdownTimeout: time.Second})
 	var storage *broker.StorageError
 	var damage *wal.CorruptionError
 	require.ErrorAs(t, err, &storage)

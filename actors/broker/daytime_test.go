@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/actors/chaos"
 	"chronik/internal/tier"
 	"chronik/wal/vfs"
@@ -26,41 +26,39 @@ type unbreakable struct{ chaos.Process }
 func TestWrongClockDeletesNothing(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	cfg := nodeConfig(t)
+	cfg := brokertest.Config(t, brokertest.Small)
 	cfg.FS, cfg.DataDir, cfg.Chaos = vfs.NewMem(1), "/data", true
 	cfg.ChaosProcess = unbreakable{}
 	cfg.RetentionInterval, cfg.CheckpointInterval = 10*time.Millisecond, 10*time.Millisecond
-	b, err := broker.Start(t.Context(), cfg)
-	require.NoError(t, err)
-	defer func() { closeBroker(t, b) }()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	b := brokertest.StartConfig(t, cfg)
+	defer func() { brokertest.Stop(t, b) }()
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	day := "86400000"
-	_, err = kadm.NewClient(client(t, b)).CreateTopics(ctx, 1, 1, map[string]*string{"retention.ms": &day}, "new", "old")
+	_, err := kadm.NewClient(brokertest.Client(t, b)).CreateTopics(ctx, 1, 1, map[string]*string{"retention.ms": &day}, "new", "old")
 	require.NoError(t, err)
 	write := func(topic string, at time.Time) {
-		require.NoError(t, client(t, b).ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte("v"), Timestamp: at}).FirstErr())
+		require.NoError(t, brokertest.Client(t, b).ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte("v"), Timestamp: at}).FirstErr())
 	}
 	starts := func() (fresh, old int64) {
-		offsets, err := kadm.NewClient(client(t, b)).ListStartOffsets(ctx, "new", "old")
+		offsets, err := kadm.NewClient(brokertest.Client(t, b)).ListStartOffsets(ctx, "new", "old")
 		require.NoError(t, err)
 		return offsets["new"][0].Offset, offsets["old"][0].Offset
 	}
 	write("new", time.Now())
 	for round := range int64(2) {
-		inject(t, b, chaos.Request{Target: "process", Fault: chaos.ClockJump, By: chaos.Duration(25 * time.Hour), For: chaos.Duration(time.Minute)})
-		eventually(t, func() bool {
-			_, body := askAdmin(t, b, http.MethodGet, "/api/v1/doctor", nil)
+		brokertest.InjectFault(t, b, chaos.Request{Target: "process", Fault: chaos.ClockJump, By: chaos.Duration(25 * time.Hour), For: chaos.Duration(time.Minute)})
+		brokertest.Eventually(t, func() bool {
+			_, body := brokertest.HTTP(t, b, http.MethodGet, "/api/v1/doctor", nil)
 			return strings.Contains(body, "is 25h0m0s ahead")
 		})
 		write("old", time.Now().Add(-48*time.Hour))
-		eventually(t, func() bool { _, old := starts(); return old == round+1 })
+		brokertest.Eventually(t, func() bool { _, old := starts(); return old == round+1 })
 		fresh, _ := starts()
 		require.Zero(t, fresh)
 		if round == 0 {
-			closeBroker(t, b)
-			b, err = broker.Start(t.Context(), cfg)
-			require.NoError(t, err)
+			brokertest.Stop(t, b)
+			b = brokertest.StartConfig(t, cfg)
 		}
 	}
 }

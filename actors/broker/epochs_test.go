@@ -11,6 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/actors/broker/brokertest"
+	"chronik/internal/tier"
 )
 
 // R2. Goal: a consumer that stays connected while its topic is deleted and created again
@@ -20,28 +23,28 @@ import (
 func TestLeaderEpochsOfDeletedTopicsAreFenced(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	b := start(t, dir)
-	defer func() { closeBroker(t, b) }()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	b := brokertest.Start(t, brokertest.InDir(dir))
+	defer func() { brokertest.Stop(t, b) }()
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	var seen []int32
 	for round := range 4 {
 		if round == 2 {
-			closeBroker(t, b)
-			b = start(t, dir)
+			brokertest.Stop(t, b)
+			b = brokertest.Start(t, brokertest.InDir(dir))
 		}
-		c := client(t, b)
+		c := brokertest.Client(t, b)
 		adm := kadm.NewClient(c)
-		_, err := createWithin(ctx, adm, 1, 1, nil, "orders")
+		_, err := brokertest.CreateTopic(ctx, adm, 1, 1, nil, "orders")
 		require.NoError(t, err)
 		require.NoError(t, c.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("v")}).FirstErr())
 		topics, err := adm.ListTopics(ctx, "orders")
 		require.NoError(t, err)
 		now := topics["orders"].Partitions[0].LeaderEpoch
 		code := func(epoch int32) error {
-			req := fetchRequest("orders", 0, 1, 0)
+			req := brokertest.FetchRequest("orders", 0, 1, 0)
 			req.Topics[0].Partitions[0].CurrentLeaderEpoch = epoch
-			resp := ask[*kmsg.FetchResponse](dial(t, b), req)
+			resp := brokertest.Request[*kmsg.FetchResponse](brokertest.Dial(t, b), req)
 			return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 		}
 		require.NoError(t, code(now))

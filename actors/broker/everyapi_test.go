@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/actors/serve/handlers"
 	"chronik/internal/tier"
 	"chronik/protocol"
@@ -125,9 +126,9 @@ func unexpected(v reflect.Value, at string) string {
 func TestEveryRequestIsAnswered(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), func(cfg *broker.Config) { cfg.GroupRebalanceDelay = -1 })
-	defer closeBroker(t, b)
-	r := dial(t, b)
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.GroupRebalanceDelay = -1 })
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
 	findCoordinators(t, r)
 	kinds := map[string]filler{
 		"empty":    {},
@@ -146,9 +147,9 @@ func TestEveryRequestIsAnswered(t *testing.T) {
 	for _, api := range handlers.Table() {
 		for version := api.Min; version <= api.Max; version++ {
 			for kind, f := range kinds {
-				require.NoError(t, r.nc.SetDeadline(time.Now().Add(patience)))
+				require.NoError(t, r.TCP.SetDeadline(time.Now().Add(tier.Timeout)))
 				if gone {
-					ask[*kmsg.CreateTopicsResponse](r, createTopics(5, newTopic("t", 1, nil)))
+					brokertest.Request[*kmsg.CreateTopicsResponse](r, brokertest.CreateTopicsRequest(5, brokertest.NewTopic("t", 1, nil)))
 				}
 				gone = api.Key == protocol.DeleteTopics
 				req := kmsg.RequestForKey(int16(api.Key))
@@ -156,8 +157,8 @@ func TestEveryRequestIsAnswered(t *testing.T) {
 				req.SetVersion(version)
 				name := fmt.Sprintf("%v %d, %s", api.Key, version, kind)
 				tame(req, name)
-				r.send(req)
-				body := r.frame()
+				r.Send(req)
+				body := r.ReadFrame()
 				resp := req.ResponseKind()
 				if resp.IsFlexible() && resp.Key() != int16(kmsg.ApiVersions) {
 					body = body[1:]

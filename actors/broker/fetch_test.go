@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
@@ -19,7 +20,7 @@ import (
 
 // fetchAll asks for partitions of topic "t" from their offsets on.
 func fetchAll(offsets map[int32]int64) *kmsg.FetchRequest {
-	req := fetchRequest("t", 0, 0, 0)
+	req := brokertest.FetchRequest("t", 0, 0, 0)
 	rt := &req.Topics[0]
 	p := rt.Partitions[0]
 	rt.Partitions = nil
@@ -54,17 +55,17 @@ func answered(t *testing.T, resp *kmsg.FetchResponse) map[int32]int {
 // end, with a fetch for everything that can happen to it.
 func TestFetchSession(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	create(r, newTopic("t", 3, nil))
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopics(brokertest.NewTopic("t", 3, nil))
 	fetch := func(id, epoch int32, offsets map[int32]int64, forgotten ...int32) *kmsg.FetchResponse {
 		req := fetchAll(offsets)
 		req.SessionID, req.SessionEpoch = id, epoch
 		if len(forgotten) > 0 {
 			req.ForgottenTopics = []kmsg.FetchRequestForgottenTopic{{Topic: "t", Partitions: forgotten}}
 		}
-		return ask[*kmsg.FetchResponse](r, req)
+		return brokertest.Request[*kmsg.FetchResponse](r, req)
 	}
 	refused := func(want *kerr.Error, resp *kmsg.FetchResponse) {
 		t.Helper()
@@ -72,8 +73,8 @@ func TestFetchSession(t *testing.T) {
 		require.Zero(t, resp.SessionID)
 		require.Empty(t, resp.Topics)
 	}
-	one := records("x")
-	produce := func(partition int32) { require.Zero(t, produceOne(r, "t", partition, one).ErrorCode) }
+	one := brokertest.Batch("x")
+	produce := func(partition int32) { require.Zero(t, r.Produce("t", partition, one).ErrorCode) }
 
 	made := fetch(0, 0, map[int32]int64{0: 0, 1: 0, 2: 0})
 	require.Equal(t, map[int32]int{0: 0, 1: 0, 2: 0}, answered(t, made), "the first answer names all partitions")
@@ -93,7 +94,7 @@ func TestFetchSession(t *testing.T) {
 	byID := fetchAll(nil)
 	byID.SetVersion(13)
 	byID.SessionID, byID.SessionEpoch = id, 5
-	refused(kerr.FetchSessionTopicIDError, ask[*kmsg.FetchResponse](r, byID))
+	refused(kerr.FetchSessionTopicIDError, brokertest.Request[*kmsg.FetchResponse](r, byID))
 
 	produce(1)
 	produce(2)
@@ -113,29 +114,29 @@ func TestRemovedRecordsComeBeforeDivergence(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	disk := vfs.NewMem(1)
-	b := startOn(t, disk, nil)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
+	b := brokertest.Start(t, brokertest.OnFS(disk))
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
 	for range 3 {
-		require.Zero(t, produceOne(r, "t", 0, records("x")).ErrorCode)
+		require.Zero(t, r.Produce("t", 0, brokertest.Batch("x")).ErrorCode)
 	}
-	epoch := batch.Batch(fetchOne(r, "t", 0, 0, 0).RecordBatches).LeaderEpoch()
+	epoch := batch.Batch(r.Fetch("t", 0, 0, 0).RecordBatches).LeaderEpoch()
 	cut := kmsg.NewPtrDeleteRecordsRequest()
 	cut.TimeoutMillis = 15_000
 	cut.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 2}}}}
-	require.Zero(t, ask[*kmsg.DeleteRecordsResponse](r, cut).Topics[0].Partitions[0].ErrorCode)
+	require.Zero(t, brokertest.Request[*kmsg.DeleteRecordsResponse](r, cut).Topics[0].Partitions[0].ErrorCode)
 	for range 2 { // each start is an epoch
-		closeBroker(t, b)
-		b = startOn(t, disk, nil)
+		brokertest.Stop(t, b)
+		b = brokertest.Start(t, brokertest.OnFS(disk))
 	}
-	defer func() { closeBroker(t, b) }()
-	r = dial(t, b)
-	require.Zero(t, produceOne(r, "t", 0, records("x")).ErrorCode)
+	defer func() { brokertest.Stop(t, b) }()
+	r = brokertest.Dial(t, b)
+	require.Zero(t, r.Produce("t", 0, brokertest.Batch("x")).ErrorCode)
 	fetch := func(offset int64) *kmsg.FetchResponseTopicPartition {
-		req := fetchRequest("t", 0, offset, 0)
+		req := brokertest.FetchRequest("t", 0, offset, 0)
 		req.SetVersion(12)
 		req.Topics[0].Partitions[0].LastFetchedEpoch = epoch + 1
-		return &ask[*kmsg.FetchResponse](r, req).Topics[0].Partitions[0]
+		return &brokertest.Request[*kmsg.FetchResponse](r, req).Topics[0].Partitions[0]
 	}
 	diverged := fetch(2)
 	require.Zero(t, diverged.ErrorCode)
@@ -148,24 +149,24 @@ func TestRemovedRecordsComeBeforeDivergence(t *testing.T) {
 // makes them full; then a limit that no whole number of batches fills.
 func TestFetchWaitsForMinBytes(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	consumer, producer := dial(t, b), dial(t, b)
-	create(producer, newTopic("t", 2, nil))
-	one := records("x")
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	consumer, producer := brokertest.Dial(t, b), brokertest.Dial(t, b)
+	producer.CreateTopics(brokertest.NewTopic("t", 2, nil))
+	one := brokertest.Batch("x")
 	req := fetchAll(map[int32]int64{0: 0, 1: 0})
 	req.MinBytes, req.MaxWaitMillis = int32(2*len(one)), int32(time.Hour.Milliseconds())
-	consumer.send(req)
+	consumer.Send(req)
 	for partition := range int32(2) {
-		require.Zero(t, produceOne(producer, "t", partition, one).ErrorCode)
+		require.Zero(t, producer.Produce("t", partition, one).ErrorCode)
 	}
 	resp := kmsg.NewPtrFetchResponse()
 	resp.SetVersion(req.Version)
-	require.NoError(t, resp.ReadFrom(consumer.frame()))
+	require.NoError(t, resp.ReadFrom(consumer.ReadFrame()))
 	require.Equal(t, map[int32]int{0: len(one), 1: len(one)}, answered(t, resp))
 
 	for range 3 {
-		require.Zero(t, produceOne(producer, "t", 0, one).ErrorCode)
+		require.Zero(t, producer.Produce("t", 0, one).ErrorCode)
 	}
 	size := int32(len(one))
 	for _, c := range []struct{ min, all, each int32 }{
@@ -176,7 +177,7 @@ func TestFetchWaitsForMinBytes(t *testing.T) {
 		req := fetchAll(map[int32]int64{0: 0})
 		req.MinBytes, req.MaxBytes, req.MaxWaitMillis = c.min, c.all, int32(time.Hour.Milliseconds())
 		req.Topics[0].Partitions[0].PartitionMaxBytes = c.each
-		require.Equal(t, map[int32]int{0: 2 * len(one)}, answered(t, ask[*kmsg.FetchResponse](consumer, req)), "%+v", c)
+		require.Equal(t, map[int32]int{0: 2 * len(one)}, answered(t, brokertest.Request[*kmsg.FetchResponse](consumer, req)), "%+v", c)
 	}
 }
 
@@ -184,15 +185,15 @@ func TestFetchWaitsForMinBytes(t *testing.T) {
 // partition, unless its first batch alone is larger (KIP-74).
 func TestFetchKeepsMaxBytes(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	create(r, newTopic("t", 3, nil))
-	one := records("x")
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopics(brokertest.NewTopic("t", 3, nil))
+	one := brokertest.Batch("x")
 	size := len(one)
 	for partition := range int32(3) {
 		for range 3 {
-			require.Zero(t, produceOne(r, "t", partition, one).ErrorCode)
+			require.Zero(t, r.Produce("t", partition, one).ErrorCode)
 		}
 	}
 	for _, c := range []struct {
@@ -211,7 +212,7 @@ func TestFetchKeepsMaxBytes(t *testing.T) {
 		for i := range req.Topics[0].Partitions {
 			req.Topics[0].Partitions[i].PartitionMaxBytes = int32(c.each)
 		}
-		resp := ask[*kmsg.FetchResponse](r, req)
+		resp := brokertest.Request[*kmsg.FetchResponse](r, req)
 		require.Equal(t, c.want, answered(t, resp), "limits %d and %d", c.all, c.each)
 		first := batch.Batch(resp.Topics[0].Partitions[0].RecordBatches)
 		require.Equal(t, size, first.Size())
@@ -224,24 +225,24 @@ func TestFetchKeepsMaxBytes(t *testing.T) {
 // partitions for a short one. Method: a session whose second partition has a long batch.
 func TestFetchBeginsWithWhatDidNotFit(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	create(r, newTopic("t", 3, nil))
-	short, long := records("x"), records(strings.Repeat("x", 1000))
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopics(brokertest.NewTopic("t", 3, nil))
+	short, long := brokertest.Batch("x"), brokertest.Batch(strings.Repeat("x", 1000))
 	for partition, batch := range [][]byte{short, long, short} {
-		require.Zero(t, produceOne(r, "t", int32(partition), batch).ErrorCode)
+		require.Zero(t, r.Produce("t", int32(partition), batch).ErrorCode)
 	}
 	req := fetchAll(map[int32]int64{0: 0, 1: 0, 2: 0})
 	req.SessionEpoch = 0
 	req.MaxBytes = int32(len(short) + len(long) - 1)
-	resp := ask[*kmsg.FetchResponse](r, req)
+	resp := brokertest.Request[*kmsg.FetchResponse](r, req)
 	require.Equal(t, map[int32]int{0: len(short), 1: 0, 2: 0}, answered(t, resp))
 
 	req.SessionID, req.SessionEpoch = resp.SessionID, 1
 	req.Topics[0].Partitions = req.Topics[0].Partitions[:1]
 	req.Topics[0].Partitions[0].FetchOffset = 1
-	require.Equal(t, map[int32]int{1: len(long)}, answered(t, ask[*kmsg.FetchResponse](r, req)))
+	require.Equal(t, map[int32]int{1: len(long)}, answered(t, brokertest.Request[*kmsg.FetchResponse](r, req)))
 }
 
 // Goal: partitions that always have data do not keep back one whose batch is larger than the
@@ -250,13 +251,13 @@ func TestFetchBeginsWithWhatDidNotFit(t *testing.T) {
 func TestLongBatchIsNotPassedOverForEver(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	create(r, newTopic("t", 5, nil))
-	short, long := records("x"), records(strings.Repeat("x", 1000))
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopics(brokertest.NewTopic("t", 5, nil))
+	short, long := brokertest.Batch("x"), brokertest.Batch(strings.Repeat("x", 1000))
 	for partition, batch := range [][]byte{short, long, short, long, short} {
-		require.Zero(t, produceOne(r, "t", int32(partition), batch).ErrorCode)
+		require.Zero(t, r.Produce("t", int32(partition), batch).ErrorCode)
 	}
 	req := fetchAll(map[int32]int64{0: 0, 1: 0, 2: 0, 3: 0, 4: 0})
 	for i := range req.Topics[0].Partitions {
@@ -265,7 +266,7 @@ func TestLongBatchIsNotPassedOverForEver(t *testing.T) {
 	req.SessionEpoch = 0
 	sent := make(map[int32]int)
 	for range 6 {
-		resp := ask[*kmsg.FetchResponse](r, req)
+		resp := brokertest.Request[*kmsg.FetchResponse](r, req)
 		for partition, bytes := range answered(t, resp) {
 			if bytes > 0 {
 				sent[partition]++
@@ -285,22 +286,22 @@ func TestUnreadResponsesAreBounded(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	const memory, batches, consumers = 256 << 20, 24, 16
-	b := startOn(t, vfs.NewMem(1), func(c *broker.Config) { c.MemoryBytes = memory })
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
-	long := records(strings.Repeat("x", 1<<20-100))
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(c *broker.Config) { c.MemoryBytes = memory })
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
+	long := brokertest.Batch(strings.Repeat("x", 1<<20-100))
 	for range batches {
-		require.Zero(t, produceOne(r, "t", 0, long).ErrorCode)
+		require.Zero(t, r.Produce("t", 0, long).ErrorCode)
 	}
 	req := fetchAll(map[int32]int64{0: 0})
 	req.MaxBytes, req.Topics[0].Partitions[0].PartitionMaxBytes = 1<<30, 1<<30
 	sum := 0
 	for range consumers {
-		c := dial(t, b)
-		c.send(req)
+		c := brokertest.Dial(t, b)
+		c.Send(req)
 		var size [4]byte
-		_, err := io.ReadFull(c.nc, size[:])
+		_, err := io.ReadFull(c.TCP, size[:])
 		require.NoError(t, err)
 		got := int(binary.BigEndian.Uint32(size[:]))
 		require.Greater(t, got, len(long), "each gets something")

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
@@ -26,9 +27,9 @@ func TestFirstStartMayEndAtAnyMoment(t *testing.T) {
 	disk := vfs.NewMem(1)
 	fault := vfs.NewFault(disk)
 	moments := recordMoments(disk, fault)
-	b := startOn(t, fault, nil)
+	b := brokertest.Start(t, brokertest.OnFS(fault))
 	all := moments()
-	closeBroker(t, b)
+	brokertest.Stop(t, b)
 	startEach(t, all, func(disk vfs.FS) broker.Config { return broker.Config{FS: disk} })
 }
 
@@ -78,10 +79,10 @@ func startOnce(ctx context.Context, cfg broker.Config) (err error) {
 			err = fmt.Errorf("panic: %v", p)
 		}
 	}()
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, tier.Timeout)
 	defer cancel()
 	cfg.DataDir, cfg.Logger = "/data", zerolog.Nop()
-	cfg.KafkaAddr, cfg.AdminAddr, cfg.RaftAddr, cfg.GossipAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	brokertest.OnFreePorts(&cfg)
 	b, err := broker.Start(ctx, cfg)
 	if err != nil {
 		return err
@@ -96,9 +97,10 @@ func TestTakenPortLeavesNewDirectoryAlone(t *testing.T) {
 	empty := t.TempDir()
 	missing := filepath.Join(empty, "new")
 	home := t.TempDir()
-	b := startOn(t, vfs.OS(), func(cfg *broker.Config) { cfg.DataDir = home })
-	defer closeBroker(t, b)
-	used := broker.Config{Logger: zerolog.Nop(), KafkaAddr: b.Addrs().Kafka, AdminAddr: "127.0.0.1:0", RaftAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0"}
+	b := brokertest.Start(t, brokertest.OnFS(vfs.OS()), func(cfg *broker.Config) { cfg.DataDir = home })
+	defer brokertest.Stop(t, b)
+	used := brokertest.Config(t, brokertest.Quiet)
+	used.KafkaAddr = b.Addrs().Kafka
 	for _, dir := range []string{missing, empty} {
 		used.DataDir = dir
 		_, err := broker.Start(t.Context(), used)

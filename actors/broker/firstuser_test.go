@@ -12,28 +12,29 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/cluster/metafsm"
 	"chronik/protocol/scram"
 	"chronik/wal/vfs"
 )
 
-// locked is a node with an open listener and one that asks for a login, as while a cluster is locked.
-type locked struct {
+// saslNode is a node with an open listener and one that asks for a login, as while a cluster is locked.
+type saslNode struct {
 	*testing.T
 	mem *vfs.Mem
 	b   *broker.Broker
 }
 
-func (l *locked) start(seed metafsm.Secret, firstUser ...metafsm.Credential) {
+func (l *saslNode) start(seed metafsm.Secret, firstUser ...metafsm.Credential) {
 	l.Helper()
-	l.b = startOn(l.T, l.mem, func(cfg *broker.Config) {
-		cfg.Listeners = []broker.Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:0"}, {Name: "SASL_PLAINTEXT", Addr: "127.0.0.1:0"}}
+	l.b = brokertest.Start(l.T, brokertest.OnFS(l.mem), func(cfg *broker.Config) {
+		brokertest.WithSASL(cfg)
 		cfg.FirstUser, cfg.FirstUserSeed = firstUser, seed
 	})
 }
 
 // as returns a client that logs in with the password "p", or is nobody in particular.
-func (l *locked) as(user string) *kadm.Client {
+func (l *saslNode) as(user string) *kadm.Client {
 	l.Helper()
 	opts := []kgo.Opt{kgo.SeedBrokers(l.b.Addrs().Listeners[0].Addr)}
 	if user != "" {
@@ -45,7 +46,7 @@ func (l *locked) as(user string) *kadm.Client {
 	return kadm.NewClient(c)
 }
 
-func (l *locked) makeAlice(a *kadm.Client) {
+func (l *saslNode) makeAlice(a *kadm.Client) {
 	l.Helper()
 	made, err := a.AlterUserSCRAMs(l.Context(), nil, []kadm.UpsertSCRAM{{User: "alice", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "p"}})
 	require.NoError(l, err)
@@ -69,7 +70,7 @@ func firstAdmin(t *testing.T) metafsm.Credential {
 // all but them, and an open listener serves everybody as before. A restart changes nothing.
 func TestFirstUserBringsRights(t *testing.T) {
 	t.Parallel()
-	l, ctx := &locked{T: t, mem: vfs.NewMem(1)}, t.Context()
+	l, ctx := &saslNode{T: t, mem: vfs.NewMem(1)}, t.Context()
 	l.start("seed", firstAdmin(t))
 	l.makeAlice(l.as("admin"))
 	for _, suffix := range []string{"1", "2"} {
@@ -78,7 +79,7 @@ func TestFirstUserBringsRights(t *testing.T) {
 		require.ErrorIs(t, makeTopic(ctx, l.as("alice"), "c"+suffix), kerr.TopicAuthorizationFailed)
 		_, err := l.as("alice").DescribeUserSCRAMs(ctx)
 		require.ErrorIs(t, err, kerr.ClusterAuthorizationFailed)
-		closeBroker(t, l.b)
+		brokertest.Stop(t, l.b)
 		l.start("seed", firstAdmin(t))
 	}
 	rule := kadm.NewACLs().Topics("c").ResourcePatternType(kadm.ACLPatternPrefixed).Operations(kmsg.ACLOperationCreate).Allow("User:alice").AllowHosts("*")
@@ -86,36 +87,36 @@ func TestFirstUserBringsRights(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, made[0].Err)
 	require.NoError(t, makeTopic(ctx, l.as("alice"), "c"))
-	closeBroker(t, l.b)
+	brokertest.Stop(t, l.b)
 }
 
 // Goal: users that a cluster had before it was given a first user may do what they did, on every
 // node, and nobody can make rules that would not hold.
 func TestFormerUsersKeepTheirRights(t *testing.T) {
 	t.Parallel()
-	l, ctx := &locked{T: t, mem: vfs.NewMem(1)}, t.Context()
+	l, ctx := &saslNode{T: t, mem: vfs.NewMem(1)}, t.Context()
 	l.start("")
 	l.makeAlice(l.as(""))
-	closeBroker(t, l.b)
+	brokertest.Stop(t, l.b)
 	l.start("seed", firstAdmin(t))
 	require.NoError(t, makeTopic(ctx, l.as("alice"), "t"))
 	made, err := l.as("alice").CreateACLs(ctx, kadm.NewACLs().Topics("t").Operations(kmsg.ACLOperationRead).Allow("User:alice").AllowHosts("*"))
 	require.NoError(t, err)
 	require.ErrorIs(t, made[0].Err, kerr.SecurityDisabled)
-	closeBroker(t, l.b)
+	brokertest.Stop(t, l.b)
 }
 
 // Goal: nobody is told what the cluster keeps of others' passwords but sealed, also where everybody
 // may do everything. Method: a client that asks as a backup does.
 func TestKeysOfPasswordsAreSealed(t *testing.T) {
 	t.Parallel()
-	l := &locked{T: t, mem: vfs.NewMem(1)}
+	l := &saslNode{T: t, mem: vfs.NewMem(1)}
 	admin := firstAdmin(t)
 	l.start("seed", admin)
-	defer closeBroker(t, l.b)
+	defer brokertest.Stop(t, l.b)
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
 	req.UnknownTags.Set(scram.KeysTag, []byte{1})
-	resp := ask[*kmsg.DescribeUserSCRAMCredentialsResponse](dial(t, l.b), req)
+	resp := brokertest.Request[*kmsg.DescribeUserSCRAMCredentialsResponse](brokertest.Dial(t, l.b), req)
 	require.Zero(t, resp.ErrorCode)
 	info := resp.Results[0].CredentialInfos[0]
 	require.Equal(t, 1, info.UnknownTags.Len())

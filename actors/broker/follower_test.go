@@ -13,12 +13,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 )
 
 // racks are three nodes, each in a rack of its own, and a topic.
 type racks struct {
-	*trio
+	*brokertest.Cluster
+	t      *testing.T
 	cl     *kgo.Client
 	id     [16]byte
 	leader int // places of nodes
@@ -28,25 +30,24 @@ type racks struct {
 func startRacks(ctx context.Context, t *testing.T, selector string) *racks {
 	t.Helper()
 	next := 0
-	return withTopic(ctx, startTrioWith(t, func(cfg *broker.Config) {
+	return withTopic(ctx, t, brokertest.StartCluster(t, 3, func(cfg *broker.Config) {
 		cfg.Rack, cfg.ReplicaSelector = fmt.Sprint("rack", next), selector
 		next++
 	}))
 }
 
 // withTopic creates the topic on three nodes.
-func withTopic(ctx context.Context, nodes *trio) *racks {
-	t := nodes.t
+func withTopic(ctx context.Context, t *testing.T, nodes *brokertest.Cluster) *racks {
 	t.Helper()
-	c := &racks{trio: nodes}
+	c := &racks{Cluster: nodes, t: t}
 	var err error
-	c.cl, err = newClient(c.seeds(), kgo.DefaultProduceTopic("t"))
+	c.cl, err = brokertest.NewClient(c.Seeds(), kgo.DefaultProduceTopic("t"))
 	require.NoError(t, err)
 	t.Cleanup(c.cl.Close)
-	created, err := createWithin(ctx, kadm.NewClient(c.cl), 1, 3, nil, "t")
+	created, err := brokertest.CreateTopic(ctx, kadm.NewClient(c.cl), 1, 3, nil, "t")
 	require.NoError(t, err)
 	c.id = created.ID
-	c.leader, _ = c.byNode(c.settled(ctx, c.cl, "t").Partitions[0].Leader)
+	c.leader, _ = c.ByID(c.AwaitInSync(ctx, c.cl, "t").Partitions[0].Leader)
 	c.other = (c.leader + 1) % 3
 	return c
 }
@@ -69,7 +70,7 @@ func (c *racks) fetch(ctx context.Context, node int, rack string, offset int64, 
 	fp.FetchOffset, fp.PartitionMaxBytes = offset, 1<<20
 	ft.Partitions = append(ft.Partitions, fp)
 	req.Topics = append(req.Topics, ft)
-	resp := askNode[*kmsg.FetchResponse](ctx, c.t, c.cl, c.b[node].NodeID(), req)
+	resp := brokertest.RequestTo[*kmsg.FetchResponse](ctx, c.t, c.cl, c.Nodes[node].NodeID(), req)
 	require.Zero(c.t, resp.ErrorCode)
 	return resp.Topics[0].Partitions[0]
 }
@@ -81,12 +82,12 @@ func (c *racks) fetch(ctx context.Context, node int, rack string, offset int64, 
 func TestConsumerReadsFromTheFollowerInItsRack(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	c := startRacks(ctx, t, "")
 	c.produce(ctx, 50)
-	consumer, err := newClient(c.seeds(), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.Rack(c.cfgs[c.other].Rack), kgo.MetadataMinAge(50*time.Millisecond), kgo.RecheckPreferredReplicaInterval(500*time.Millisecond))
+	consumer, err := brokertest.NewClient(c.Seeds(), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.Rack(c.Configs[c.other].Rack), kgo.MetadataMinAge(50*time.Millisecond), kgo.RecheckPreferredReplicaInterval(500*time.Millisecond))
 	require.NoError(t, err)
 	defer consumer.Close()
 	next := int64(0)
@@ -101,9 +102,9 @@ func TestConsumerReadsFromTheFollowerInItsRack(t *testing.T) {
 		}
 	}
 	elsewhere := func() (sum float64) {
-		for i, b := range c.b {
+		for i, b := range c.Nodes {
 			if i != c.other {
-				sum += metric(t, b, "chronik_kafka_fetched_bytes_total")
+				sum += brokertest.Metric(t, b, "chronik_kafka_fetched_bytes_total")
 			}
 		}
 		return sum
@@ -117,8 +118,8 @@ func TestConsumerReadsFromTheFollowerInItsRack(t *testing.T) {
 		}
 		now = elsewhere()
 	}
-	require.Positive(t, metric(t, c.b[c.other], "chronik_kafka_fetched_bytes_total"))
-	c.stop(c.other)
+	require.Positive(t, brokertest.Metric(t, c.Nodes[c.other], "chronik_kafka_fetched_bytes_total"))
+	c.Stop(c.other)
 	c.produce(ctx, 10)
 	read(next + 10) // from whoever leads by now
 }
@@ -128,12 +129,12 @@ func TestConsumerReadsFromTheFollowerInItsRack(t *testing.T) {
 func TestFollowersAnswerTheirRackOnly(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	c := startRacks(ctx, t, "")
 	c.produce(ctx, 10)
-	rack := c.cfgs[c.other].Rack
-	eventually(t, func() bool { // the follower applies a moment after the leader
+	rack := c.Configs[c.other].Rack
+	brokertest.Eventually(t, func() bool { // the follower applies a moment after the leader
 		p := c.fetch(ctx, c.other, rack, 0, 0)
 		return p.ErrorCode == 0 && p.HighWatermark == 10 && len(p.RecordBatches) > 0 && p.PreferredReadReplica == -1
 	})
@@ -145,10 +146,10 @@ func TestFollowersAnswerTheirRackOnly(t *testing.T) {
 		to     int32
 		data   bool
 	}{
-		"leader sends to the rack": {c.leader, rack, 0, 0, c.b[c.other].NodeID(), false},
-		"even at the end":          {c.leader, rack, 10, 0, c.b[c.other].NodeID(), false},
+		"leader sends to the rack": {c.leader, rack, 0, 0, c.Nodes[c.other].NodeID(), false},
+		"even at the end":          {c.leader, rack, 10, 0, c.Nodes[c.other].NodeID(), false},
 		"not beyond":               {c.leader, rack, 11, kerr.OffsetOutOfRange.Code, -1, false},
-		"leader's own rack":        {c.leader, c.cfgs[c.leader].Rack, 0, 0, -1, true},
+		"leader's own rack":        {c.leader, c.Configs[c.leader].Rack, 0, 0, -1, true},
 		"unknown rack":             {c.leader, "elsewhere", 0, 0, -1, true},
 		"no rack":                  {c.leader, "", 0, 0, -1, true},
 		"follower, another rack":   {c.other, "elsewhere", 0, kerr.NotLeaderForPartition.Code, -1, false},
@@ -168,9 +169,9 @@ func TestFollowersAnswerTheirRackOnly(t *testing.T) {
 	got := <-answered
 	require.Zero(t, got.ErrorCode)
 	require.NotEmpty(t, got.RecordBatches)
-	c.stop((c.leader + 2) % 3) // only the other two are left
-	c.stop(c.leader)           // and now nobody leads
-	eventually(t, func() bool {
+	c.Stop((c.leader + 2) % 3) // only the other two are left
+	c.Stop(c.leader)           // and now nobody leads
+	brokertest.Eventually(t, func() bool {
 		return c.fetch(ctx, c.other, rack, 0, 0).ErrorCode == kerr.NotLeaderForPartition.Code
 	}, "a follower that is cut off sends consumers away")
 }
@@ -179,11 +180,11 @@ func TestFollowersAnswerTheirRackOnly(t *testing.T) {
 func TestFollowersDoNotServeWithTheLeaderSelector(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	c := startRacks(ctx, t, broker.SelectLeader)
 	c.produce(ctx, 1)
-	rack := c.cfgs[c.other].Rack
+	rack := c.Configs[c.other].Rack
 	p := c.fetch(ctx, c.leader, rack, 0, 0)
 	require.EqualValues(t, -1, p.PreferredReadReplica)
 	require.NotEmpty(t, p.RecordBatches)

@@ -1,13 +1,16 @@
 package broker_test
 
 import (
+	"net/http"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/actors/runtime"
+	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -21,10 +24,10 @@ func (broken) Receive(*runtime.Context, any) { panic("planted") }
 // both kinds that fail at once and may not be restarted.
 func TestActorThatGivesUpIsVisible(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
 	fail := func(name string) {
 		t.Helper()
-		ref, err := b.System().Spawn(runtime.Props{
+		ref, err := brokertest.Inspect(b).System().Spawn(runtime.Props{
 			Name: name, New: func() runtime.Actor { return broken{} }, Supervision: runtime.Supervision{MaxFailures: -1},
 		})
 		require.NoError(t, err)
@@ -32,17 +35,17 @@ func TestActorThatGivesUpIsVisible(t *testing.T) {
 		<-ref.Done()
 	}
 	fail("link/a/b")
-	require.Contains(t, ready(t, b), "actor link/a/b given up after 1 failures: ")
+	require.Contains(t, brokertest.AwaitReady(t, b), "actor link/a/b given up after 1 failures: ")
 	require.Empty(t, b.Fatal())
 	fail("commit/99.1")
 	select {
 	case err := <-b.Fatal():
 		require.ErrorIs(t, err, broker.ErrActorGaveUp)
 		require.ErrorContains(t, err, "commit/99.1")
-	case <-time.After(patience):
+	case <-time.After(tier.Timeout):
 		t.Fatal("the node goes on")
 	}
-	status, _ := page(t, b, "/ready")
+	status, _ := brokertest.HTTP(t, b, http.MethodGet, "/ready", nil)
 	require.Equal(t, 503, status)
-	closeBroker(t, b)
+	brokertest.Stop(t, b)
 }

@@ -11,6 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"chronik/actors/broker/brokertest"
+	"chronik/internal/tier"
 )
 
 // A group reads everything once, commits, and resumes where it committed after
@@ -18,8 +21,8 @@ import (
 func TestGroupResumesAfterRestart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	b := start(t, dir)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	b := brokertest.Start(t, brokertest.InDir(dir))
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	produce := func(c *kgo.Client, from, to int) {
 		for i := from; i < to; i++ {
@@ -36,11 +39,11 @@ func TestGroupResumesAfterRestart(t *testing.T) {
 		}
 		return got
 	}
-	c := client(t, b)
-	_, err := createWithin(ctx, kadm.NewClient(c), 4, 1, nil, "jobs")
+	c := brokertest.Client(t, b)
+	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(c), 4, 1, nil, "jobs")
 	require.NoError(t, err)
 	produce(c, 0, 500)
-	g := client(t, b, kgo.ConsumerGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit())
+	g := brokertest.Client(t, b, kgo.ConsumerGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit())
 	require.Len(t, consume(g, 500), 500)
 	require.NoError(t, g.CommitUncommittedOffsets(ctx))
 	g.Close()
@@ -48,9 +51,9 @@ func TestGroupResumesAfterRestart(t *testing.T) {
 	c.Close()
 	require.NoError(t, b.Close(ctx))
 
-	b = start(t, dir)
+	b = brokertest.Start(t, brokertest.InDir(dir))
 	defer func() { require.NoError(t, b.Close(context.Background())) }()
-	g = client(t, b, kgo.ConsumerGroup("workers"), kgo.ConsumeTopics("jobs"))
+	g = brokertest.Client(t, b, kgo.ConsumerGroup("workers"), kgo.ConsumeTopics("jobs"))
 	got := consume(g, 200)
 	require.Len(t, got, 200)
 	for i := 500; i < 700; i++ {
@@ -63,10 +66,10 @@ func TestGroupResumesAfterRestart(t *testing.T) {
 func TestOffsetsAreDeleted(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	b := start(t, dir)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	b := brokertest.Start(t, brokertest.InDir(dir))
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	c := client(t, b)
+	c := brokertest.Client(t, b)
 	a := kadm.NewClient(c)
 	_, err := a.CreateTopics(ctx, 1, 1, nil, "old", "new")
 	require.NoError(t, err)
@@ -91,7 +94,7 @@ func TestOffsetsAreDeleted(t *testing.T) {
 	check(a)
 	c.Close()
 	require.NoError(t, b.Close(ctx))
-	b = start(t, dir)
+	b = brokertest.Start(t, brokertest.InDir(dir))
 	defer func() { require.NoError(t, b.Close(context.Background())) }()
-	check(kadm.NewClient(client(t, b)))
+	check(kadm.NewClient(brokertest.Client(t, b)))
 }

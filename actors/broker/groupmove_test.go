@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/cluster/groupfsm"
 	"chronik/cluster/metafsm"
 	"chronik/internal/tier"
@@ -33,13 +34,13 @@ func TestCoordinatorsAreWarmWhenLeadershipMoves(t *testing.T) {
 	if testing.Short() || invariant.Enabled {
 		groups = 500
 	}
-	c := startTrio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl, err := newClient(c.seeds())
+	cl, err := brokertest.NewClient(c.Seeds())
 	require.NoError(t, err)
 	defer cl.Close()
-	created, err := createWithin(ctx, kadm.NewClient(cl), 1, 3, nil, "t")
+	created, err := brokertest.CreateTopic(ctx, kadm.NewClient(cl), 1, 3, nil, "t")
 	require.NoError(t, err)
 	commitOffsets(ctx, t, cl, created.ID, groups)
 
@@ -47,12 +48,12 @@ func TestCoordinatorsAreWarmWhenLeadershipMoves(t *testing.T) {
 	for _, how := range []string{"transfer", "stop"} {
 		began := time.Now()
 		if how == "transfer" {
-			next := c.b[(leader+1)%3]
-			for _, shard := range coordination(ctx, t, c.b[leader]) {
-				pursue(ctx, t, next, adminapi.Change{Action: adminapi.ActionTransfer, Shard: shard, Node: fmt.Sprint(next.NodeID())})
+			next := c.Nodes[(leader+1)%3]
+			for _, shard := range coordination(ctx, t, c.Nodes[leader]) {
+				brokertest.ApplyChange(ctx, t, next, adminapi.Change{Action: adminapi.ActionTransfer, Shard: shard, Node: fmt.Sprint(next.NodeID())})
 			}
 		} else {
-			c.stop(leader)
+			c.Stop(leader)
 		}
 		moved := time.Now()
 		node, _, answered := firstOffset(ctx, t, c, cl, created.ID, "g7")
@@ -75,21 +76,21 @@ func TestCoordinatorsAreWarmWhenLeadershipMoves(t *testing.T) {
 func TestCommitsOutlastTheSealOfTheirPartition(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl, err := newClient(c.seeds())
+	cl, err := brokertest.NewClient(c.Seeds())
 	require.NoError(t, err)
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
-	created, err := createWithin(ctx, adm, 1, 3, nil, "t")
+	created, err := brokertest.CreateTopic(ctx, adm, 1, 3, nil, "t")
 	require.NoError(t, err)
 	group := "g"
 	for groupfsm.PartitionFor(group, 3) != 0 {
 		group += "g"
 	}
 	offsets := kadm.OffsetsFromRecords(kgo.Record{Topic: "t", Offset: 41})
-	eventually(t, func() bool { // makes the topic of offsets; the coordinator may not have heard of the other one yet
+	brokertest.Eventually(t, func() bool { // makes the topic of offsets; the coordinator may not have heard of the other one yet
 		err := adm.CommitAllOffsets(ctx, group, offsets)
 		if !errors.Is(err, kerr.UnknownTopicOrPartition) {
 			require.NoError(t, err)
@@ -97,30 +98,30 @@ func TestCommitsOutlastTheSealOfTheirPartition(t *testing.T) {
 		return err == nil
 	})
 	require.NoError(t, reassignTo(ctx, t, cl, "__consumer_offsets", 1, []int32{3}))
-	c.arrived(ctx)
+	c.AwaitMoves(ctx)
 	lonely := uint64(0)
-	for _, s := range status(ctx, t, c.b[0]).Shards {
+	for _, s := range brokertest.Status(ctx, t, c.Nodes[0]).Shards {
 		if s.Kind == metafsm.Coordination.String() && len(s.Replicas) == 1 {
 			lonely = s.ID
 		}
 	}
 	require.NotZero(t, lonely)
-	third, _ := c.byNode(3)
-	c.stop(third)
+	third, _ := c.ByID(3)
+	c.Stop(third)
 	var leader int32
-	eventually(t, func() bool {
+	brokertest.Eventually(t, func() bool {
 		leader, _ = leaderAt(ctx, t, cl, "__consumer_offsets", 0)
 		return leader == 1 || leader == 2
 	})
-	_, b := c.byNode(leader)
-	require.NoError(t, b.BeginMove(ctx, "__consumer_offsets", lonely))
-	eventually(t, func() bool { return b.SealMove(ctx, "__consumer_offsets") == nil })
+	_, b := c.ByID(leader)
+	require.NoError(t, brokertest.Inspect(b).BeginMove(ctx, "__consumer_offsets", lonely))
+	brokertest.Eventually(t, func() bool { return brokertest.Inspect(b).SealMove(ctx, "__consumer_offsets") == nil })
 	require.Equal(t, kerr.NotCoordinator.Code, commitAt(ctx, t, cl, created.ID, leader, group))
 	list, err := cl.Broker(int(leader)).Request(ctx, kmsg.NewPtrListGroupsRequest())
 	require.NoError(t, err)
 	groups := list.(*kmsg.ListGroupsResponse)
 	require.True(t, groups.ErrorCode == kerr.CoordinatorNotAvailable.Code || len(groups.Groups) > 0, "%+v", groups)
-	eventually(t, func() bool { return commitAt(ctx, t, cl, created.ID, leader, group) == 0 })
+	brokertest.Eventually(t, func() bool { return commitAt(ctx, t, cl, created.ID, leader, group) == 0 })
 }
 
 // commitAt commits an offset of a topic at a node and returns its answer.
@@ -189,10 +190,10 @@ func fetchOffset(ctx context.Context, t *testing.T, cl *kgo.Client, topic [16]by
 }
 
 // firstOffset asks all nodes until one answers for the group.
-func firstOffset(ctx context.Context, t *testing.T, c *trio, cl *kgo.Client, topic [16]byte, group string) (node int, offset int64, at time.Time) {
+func firstOffset(ctx context.Context, t *testing.T, c *brokertest.Cluster, cl *kgo.Client, topic [16]byte, group string) (node int, offset int64, at time.Time) {
 	t.Helper()
 	for ctx.Err() == nil {
-		for i, b := range c.b {
+		for i, b := range c.Nodes {
 			if b == nil {
 				continue
 			}
@@ -209,7 +210,7 @@ func firstOffset(ctx context.Context, t *testing.T, c *trio, cl *kgo.Client, top
 // of them.
 func coordination(ctx context.Context, t *testing.T, b *broker.Broker) (shards []uint64) {
 	t.Helper()
-	for _, s := range status(ctx, t, b).Shards {
+	for _, s := range brokertest.Status(ctx, t, b).Shards {
 		if s.Kind == metafsm.Coordination.String() {
 			shards = append(shards, s.ID)
 		}

@@ -12,17 +12,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/wal/vfs"
 )
 
 // Goal: the settings of groups reach the coordinators, and are reported under Kafka's names.
 func TestGroupSettingsReachTheCoordinators(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), func(c *broker.Config) {
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(c *broker.Config) {
 		c.OffsetsRetention, c.GroupMinSessionTimeout, c.GroupMaxSessionTimeout = 60*24*time.Hour, time.Second, time.Hour
 	})
-	defer closeBroker(t, b)
-	c := client(t, b)
+	defer brokertest.Stop(t, b)
+	c := brokertest.Client(t, b)
 	all, err := kadm.NewClient(c).DescribeBrokerConfigs(t.Context(), b.NodeID())
 	require.NoError(t, err)
 	static := map[string]string{}

@@ -10,18 +10,19 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
-// grudging is a disk that cannot be read by one function, and serves all others.
-type grudging struct {
+// unreadableFS is a disk that cannot be read by one function, and serves all others.
+type unreadableFS struct {
 	vfs.FS
 	function string
 	then     func()
 }
 
-func (g grudging) refuses() bool {
+func (g unreadableFS) refuses() bool {
 	if !bytes.Contains(debug.Stack(), []byte("."+g.function+"(")) {
 		return false
 	}
@@ -29,31 +30,31 @@ func (g grudging) refuses() bool {
 	return true
 }
 
-func (g grudging) Stat(name string) (vfs.FileInfo, error) {
+func (g unreadableFS) Stat(name string) (vfs.FileInfo, error) {
 	if g.refuses() {
 		return vfs.FileInfo{}, syscall.EIO
 	}
 	return g.FS.Stat(name)
 }
 
-func (g grudging) List(dir string) ([]string, error) {
+func (g unreadableFS) List(dir string) ([]string, error) {
 	if g.refuses() {
 		return nil, syscall.EIO
 	}
 	return g.FS.List(dir)
 }
 
-func (g grudging) Open(name string) (vfs.File, error) {
+func (g unreadableFS) Open(name string) (vfs.File, error) {
 	f, err := g.FS.Open(name)
-	return grudgingFile{f, g}, err
+	return unreadableFile{f, g}, err
 }
 
-type grudgingFile struct {
+type unreadableFile struct {
 	vfs.File
-	disk grudging
+	disk unreadableFS
 }
 
-func (f grudgingFile) ReadAt(p []byte, off int64) (int, error) {
+func (f unreadableFile) ReadAt(p []byte, off int64) (int, error) {
 	if f.disk.refuses() {
 		return 0, syscall.EIO
 	}
@@ -67,9 +68,9 @@ func TestDiskThatFailsForRaftEndsTheStart(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	disk := vfs.NewMem(1)
-	b := startOn(t, disk, nil)
-	newWitness(t, b).serves()
-	closeBroker(t, b)
+	b := brokertest.Start(t, brokertest.OnFS(disk))
+	brokertest.NewCanary(t, b).Check()
+	brokertest.Stop(t, b)
 	for _, c := range []struct {
 		name, function string
 		forGood        bool
@@ -82,7 +83,7 @@ func TestDiskThatFailsForRaftEndsTheStart(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			fault := vfs.NewFault(disk.Clone())
-			err := startFails(t, broker.Config{DataDir: "/data", ShutdownTimeout: time.Second, FS: grudging{fault, c.function, func() {
+			err := brokertest.StartError(t, broker.Config{DataDir: "/data", ShutdownTimeout: time.Second, FS: unreadableFS{fault, c.function, func() {
 				if c.forGood {
 					fault.Inject(vfs.Rule{Ops: vfs.OpWrite, Err: syscall.EIO})
 				}

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
+	"chronik/internal/tier"
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
@@ -25,10 +27,10 @@ import (
 // another node leads and has more records, of which the first is asked.
 func TestR7ReplacedLeaderDeniesNoOffset(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	var disks []*vfs.Fault
-	c := withTopic(ctx, startTrioWith(t, func(cfg *broker.Config) {
+	c := withTopic(ctx, t, brokertest.StartCluster(t, 3, func(cfg *broker.Config) {
 		disks = append(disks, vfs.NewFault(vfs.OS()))
 		cfg.FS, cfg.Logger = disks[len(disks)-1], zerolog.Nop() // who gives its disk up may log after the test
 	}))
@@ -39,9 +41,9 @@ func TestR7ReplacedLeaderDeniesNoOffset(t *testing.T) {
 	one, err := builder.Build()
 	require.NoError(t, err)
 	send := func(node int) *kmsg.ProduceResponseTopicPartition {
-		req := produceRequest("t", map[int32][]byte{0: one})
+		req := brokertest.ProduceRequest("t", map[int32][]byte{0: one})
 		req.Topics[0].TopicID = c.id
-		return &askNode[*kmsg.ProduceResponse](ctx, t, c.cl, c.b[node].NodeID(), req).Topics[0].Partitions[0]
+		return &brokertest.RequestTo[*kmsg.ProduceResponse](ctx, t, c.cl, c.Nodes[node].NodeID(), req).Topics[0].Partitions[0]
 	}
 	hang := make(chan struct{})
 	rule := disks[c.leader].Inject(vfs.Rule{Ops: vfs.OpWrite | vfs.OpSync, Hang: hang})
@@ -54,8 +56,8 @@ func TestR7ReplacedLeaderDeniesNoOffset(t *testing.T) {
 		rule.Remove()
 		close(hang)
 		<-answered
-		c.b[c.leader].Close(context.Background()) // fails if it has given its disk up by now
-		c.b[c.leader] = nil
+		c.Nodes[c.leader].Close(context.Background()) // fails if it has given its disk up by now
+		c.Nodes[c.leader] = nil
 	}()
 	<-rule.Reached()
 	last := int64(0)
@@ -75,7 +77,7 @@ func TestR7ReplacedLeaderDeniesNoOffset(t *testing.T) {
 	var found kmsg.Response
 	var failed error
 	var asking sync.WaitGroup
-	asking.Go(func() { found, failed = c.cl.Broker(int(c.b[c.leader].NodeID())).Request(ctx, byTime) })
+	asking.Go(func() { found, failed = c.cl.Broker(int(c.Nodes[c.leader].NodeID())).Request(ctx, byTime) })
 	byEpoch := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	epochs, of := kmsg.NewOffsetForLeaderEpochRequestTopic(), kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 	of.LeaderEpoch = math.MaxInt32 // the one of the next leader
@@ -83,7 +85,7 @@ func TestR7ReplacedLeaderDeniesNoOffset(t *testing.T) {
 	byEpoch.Topics = append(byEpoch.Topics, epochs)
 	var ends kmsg.Response
 	var unasked error
-	asking.Go(func() { ends, unasked = c.cl.Broker(int(c.b[c.leader].NodeID())).Request(ctx, byEpoch) })
+	asking.Go(func() { ends, unasked = c.cl.Broker(int(c.Nodes[c.leader].NodeID())).Request(ctx, byEpoch) })
 	require.Equal(t, kerr.NotLeaderForPartition.Code, c.fetch(ctx, c.leader, "", last, 0).ErrorCode)
 	asking.Wait()
 	require.NoError(t, unasked)

@@ -8,25 +8,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/wal/vfs"
 )
 
-func describeCluster(r *raw, version int16, endpoint int8) *kmsg.DescribeClusterResponse {
-	r.t.Helper()
+func describeCluster(r *brokertest.Conn, version int16, endpoint int8) *kmsg.DescribeClusterResponse {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.SetVersion(version)
 	req.EndpointType = endpoint
-	return ask[*kmsg.DescribeClusterResponse](r, req)
+	return brokertest.Request[*kmsg.DescribeClusterResponse](r, req)
 }
 
 // DescribeCluster names the cluster, its controller and where its brokers are, and
 // has no controllers to offer that are not brokers (KIP-919).
 func TestDescribeCluster(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), func(cfg *broker.Config) { cfg.Rack = "r1" })
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	id := ask[*kmsg.MetadataResponse](r, &kmsg.MetadataRequest{Version: 2}).ClusterID
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.Rack = "r1" })
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	id := brokertest.Request[*kmsg.MetadataResponse](r, &kmsg.MetadataRequest{Version: 2}).ClusterID
 	require.NotNil(t, id)
 	for v := int16(0); v <= 2; v++ {
 		got := describeCluster(r, v, 1)
@@ -50,16 +50,16 @@ func TestDescribeCluster(t *testing.T) {
 // answer that it can read, and may ask again (KIP-1242). Older versions name nobody.
 func TestMisroutedConnectionIsTold(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
 	cluster, node := describeCluster(r, 2, 1).ClusterID, b.NodeID()
 	ask := func(version int16, clusterID *string, nodeID int32) *kmsg.ApiVersionsResponse {
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.SetVersion(version)
 		req.ClientSoftwareName, req.ClientSoftwareVersion = "test", "1"
 		req.ClusterID, req.NodeID = clusterID, nodeID
-		return ask[*kmsg.ApiVersionsResponse](r, req)
+		return brokertest.Request[*kmsg.ApiVersionsResponse](r, req)
 	}
 	for _, c := range []struct {
 		name    string

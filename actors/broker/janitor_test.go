@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/wal/vfs"
 )
 
@@ -17,16 +18,16 @@ import (
 func TestGarbageThatStaysIsInNobodysWay(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewFault(vfs.NewMem(1))
-	closeBroker(t, startOn(t, disk, nil))
+	brokertest.Stop(t, brokertest.Start(t, brokertest.OnFS(disk)))
 	const garbage = "/data/replicas/s3/r0" // no member has the id 0
 	require.NoError(t, disk.MkdirAll(garbage))
 	refusal := disk.Inject(vfs.Rule{Ops: vfs.OpRemove, Dir: garbage, Err: syscall.ENOTEMPTY})
-	var said *ear
-	b := startOn(t, disk, func(cfg *broker.Config) { said = listen(cfg) })
-	require.Equal(t, 1, said.count("cannot be removed now"))
-	closeBroker(t, b)
+	var said *brokertest.Log
+	b := brokertest.Start(t, brokertest.OnFS(disk), func(cfg *broker.Config) { said = brokertest.CaptureLog(cfg) })
+	require.Equal(t, 1, said.Count("cannot be removed now"))
+	brokertest.Stop(t, b)
 	refusal.Remove()
-	closeBroker(t, startOn(t, disk, nil))
+	brokertest.Stop(t, brokertest.Start(t, brokertest.OnFS(disk)))
 	_, err := disk.Stat(garbage)
 	require.ErrorIs(t, err, fs.ErrNotExist)
 }
@@ -56,13 +57,13 @@ func TestForeignNamesAreLeftAlone(t *testing.T) {
 	require.NoError(t, mem.MkdirAll("/data"))
 	for i := range int64(3) {
 		visit("/data")
-		b := startOn(t, disk, nil)
-		r := dial(t, b)
+		b := brokertest.Start(t, brokertest.OnFS(disk))
+		r := brokertest.Dial(t, b)
 		if i == 0 {
-			createTopic(t, r, "t", nil)
+			r.CreateTopic("t", nil)
 		}
-		require.Equal(t, i, produceOne(r, "t", 0, records("x")).BaseOffset)
-		require.NotEmpty(t, fetchOne(r, "t", 0, 0, 0).RecordBatches)
-		closeBroker(t, b)
+		require.Equal(t, i, r.Produce("t", 0, brokertest.Batch("x")).BaseOffset)
+		require.NotEmpty(t, r.Fetch("t", 0, 0, 0).RecordBatches)
+		brokertest.Stop(t, b)
 	}
 }

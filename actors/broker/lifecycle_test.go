@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/protocol/adminapi"
 	"chronik/wal/vfs"
@@ -27,7 +28,7 @@ type moment struct {
 	change adminapi.Change
 	gone   int // a node that does not run any more, -1 if there is none
 	disks  []*vfs.Mem
-	acked  map[spot]string
+	acked  brokertest.Acked
 }
 
 // film takes moments of a cluster: before each change of the victim's disk, while no other
@@ -39,7 +40,7 @@ type film struct {
 
 	mu     sync.Mutex // guards the rest
 	now    moment
-	acked  map[spot]string
+	acked  brokertest.Acked
 	shots  []moment // of the present change
 	writes int
 	ends   []moment // of all changes
@@ -110,7 +111,7 @@ func (f *film) watch(victim int, change adminapi.Change, gone int, do func()) {
 func (f *film) ack(r *kgo.Record) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.acked[spot{r.Partition, r.Offset}] = string(r.Value)
+	f.acked[brokertest.PositionOf(r)] = string(r.Value)
 }
 
 // Goal: whatever the moment in which a node loses its power while nodes join, are drained,
@@ -122,13 +123,13 @@ func TestNodesStartWhereverAChangeBroke(t *testing.T) {
 	t.Parallel()
 	seed := rand.Uint64()
 	t.Log("seed", seed)
-	f := &film{acked: make(map[spot]string), rng: rand.New(rand.NewPCG(seed, 0))}
+	f := &film{acked: make(brokertest.Acked), rng: rand.New(rand.NewPCG(seed, 0))}
 	f.victim.Store(-1)
-	c := &trio{t: t, b: make([]*broker.Broker, 4)}
-	first := freePort(t)
+	var cfgs []broker.Config
+	first := brokertest.FreeAddr(t)
 	for i := range 4 {
 		f.disks = append(f.disks, vfs.NewMem(seed+uint64(i)))
-		cfg := nodeConfig(t)
+		cfg := brokertest.Config(t, brokertest.Small)
 		cfg.DataDir, cfg.FS, cfg.Join = "/data", f.roll(i), []string{first}
 		switch i {
 		case 0:
@@ -137,8 +138,9 @@ func TestNodesStartWhereverAChangeBroke(t *testing.T) {
 		case 1, 2:
 			cfg.Expect = 3
 		}
-		c.cfgs = append(c.cfgs, cfg)
+		cfgs = append(cfgs, cfg)
 	}
+	c := brokertest.NewCluster(t, cfgs...)
 	filmChanges(t, f, c)
 	f.rng.Shuffle(len(f.during), func(i, j int) { f.during[i], f.during[j] = f.during[j], f.during[i] })
 	moments, ends := slices.Concat(f.ends, f.during), len(f.ends)
@@ -154,15 +156,15 @@ func TestNodesStartWhereverAChangeBroke(t *testing.T) {
 	}
 }
 
-func filmChanges(t *testing.T, f *film, c *trio) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+func filmChanges(t *testing.T, f *film, c *brokertest.Cluster) {
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	defer c.stopAll()
-	c.start(0, 1, 2)
-	cl, err := newClient(c.seeds(), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	defer c.StopAll()
+	c.Start(0, 1, 2)
+	cl, err := brokertest.NewClient(c.Seeds(), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	require.NoError(t, err)
 	defer cl.Close()
-	_, err = createWithin(ctx, kadm.NewClient(cl), 4, 3, nil, "t")
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 4, 3, nil, "t")
 	require.NoError(t, err)
 	work, stop := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -177,19 +179,19 @@ func filmChanges(t *testing.T, f *film, c *trio) {
 		}
 	})
 	film := func(victim int, change adminapi.Change, gone int) {
-		f.watch(victim, change, gone, func() { pursue(ctx, t, c.b[0], change) })
+		f.watch(victim, change, gone, func() { brokertest.ApplyChange(ctx, t, c.Nodes[0], change) })
 		t.Logf("%+v: node %d wrote %d times", change, victim, f.writes)
 	}
 	joins := adminapi.Change{Action: adminapi.ActionRebalance}
-	f.watch(3, joins, -1, func() { c.start(3) })
-	drain := adminapi.Change{Action: adminapi.ActionDrain, Node: fmt.Sprint(c.b[1].NodeID())}
+	f.watch(3, joins, -1, func() { c.Start(3) })
+	drain := adminapi.Change{Action: adminapi.ActionDrain, Node: fmt.Sprint(c.Nodes[1].NodeID())}
 	film(1, drain, -1)
-	pursue(ctx, t, c.b[0], adminapi.Change{Action: adminapi.ActionUndrain, Node: drain.Node})
+	brokertest.ApplyChange(ctx, t, c.Nodes[0], adminapi.Change{Action: adminapi.ActionUndrain, Node: drain.Node})
 	film(1, joins, -1)
-	remove := adminapi.Change{Action: adminapi.ActionRemove, Node: fmt.Sprint(c.b[2].NodeID())}
-	c.stop(2)
-	eventually(t, func() bool {
-		for _, n := range status(ctx, t, c.b[0]).Nodes {
+	remove := adminapi.Change{Action: adminapi.ActionRemove, Node: fmt.Sprint(c.Nodes[2].NodeID())}
+	c.Stop(2)
+	brokertest.Eventually(t, func() bool {
+		for _, n := range brokertest.Status(ctx, t, c.Nodes[0]).Nodes {
 			if fmt.Sprint(n.ID) == remove.Node {
 				return n.Fenced
 			}
@@ -201,11 +203,11 @@ func filmChanges(t *testing.T, f *film, c *trio) {
 
 // relive starts a cluster on the disks of a moment, in which the victim, or everybody, loses
 // what was not synced, and completes the change.
-func relive(t *testing.T, c *trio, m *moment, rng *rand.Rand) {
+func relive(t *testing.T, c *brokertest.Cluster, m *moment, rng *rand.Rand) {
 	// Without the one that is gone and the victim, the metadata may have no majority.
 	all, late := rng.IntN(2) == 0, m.gone < 0 && rng.IntN(2) == 0
 	t.Logf("node %d loses its power during %+v; all others as well: %v; it starts after them: %v", m.victim, m.change, all, late)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	var others []int
 	for i, disk := range m.disks {
@@ -217,38 +219,18 @@ func relive(t *testing.T, c *trio, m *moment, rng *rand.Rand) {
 		default:
 			disk.CrashTorn()
 		}
-		c.cfgs[i].FS = disk
+		c.Configs[i].FS = disk
 		if i != m.victim && i != m.gone {
 			others = append(others, i)
 		}
 	}
-	defer c.stopAll()
+	defer c.StopAll()
 	if late {
-		c.start(others...)
-		c.start(m.victim)
+		c.Start(others...)
+		c.Start(m.victim)
 	} else {
-		c.start(append(others, m.victim)...)
+		c.Start(append(others, m.victim)...)
 	}
-	pursue(ctx, t, c.b[0], m.change)
-	readAtLeast(ctx, t, c.seeds(), m.acked)
-}
-
-// readAtLeast reads the topic t until all that was acknowledged was there.
-func readAtLeast(ctx context.Context, t *testing.T, seeds kgo.Opt, acked map[spot]string) {
-	t.Helper()
-	cl, err := newClient(seeds, kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	require.NoError(t, err)
-	defer cl.Close()
-	missing := maps.Clone(acked)
-	for len(missing) > 0 {
-		fs := cl.PollFetches(ctx)
-		require.NoError(t, ctx.Err(), "%d of %d records are missing", len(missing), len(acked))
-		fs.EachRecord(func(r *kgo.Record) {
-			at := spot{r.Partition, r.Offset}
-			if want, ok := missing[at]; ok {
-				require.Equal(t, want, string(r.Value), "%v", at)
-				delete(missing, at)
-			}
-		})
-	}
+	brokertest.ApplyChange(ctx, t, c.Nodes[0], m.change)
+	brokertest.ReadAtLeast(ctx, t, c.Seeds(), m.acked)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
@@ -24,26 +25,26 @@ func leastMemory(c *broker.Config) { c.MemoryBytes, c.OffsetsPartitions = broker
 func TestNobodyWaitsForOthersClients(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), leastMemory)
-	defer closeBroker(t, b)
-	good := dial(t, b)
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), leastMemory)
+	defer brokertest.Stop(t, b)
+	good := brokertest.Dial(t, b)
 	const wide = 3000
-	create(good, newTopic("wide", wide, nil), newTopic("t", 1, nil))
+	good.CreateTopics(brokertest.NewTopic("wide", wide, nil), brokertest.NewTopic("t", 1, nil))
 	beat := kmsg.NewPtrHeartbeatRequest()
 	beat.Group, beat.MemberID = "g", "nobody"
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorKey = "g"
-	eventually(t, func() bool {
-		return ask[*kmsg.FindCoordinatorResponse](good, find).ErrorCode == 0 &&
-			ask[*kmsg.HeartbeatResponse](good, beat).ErrorCode == kerr.UnknownMemberID.Code
+	brokertest.Eventually(t, func() bool {
+		return brokertest.Request[*kmsg.FindCoordinatorResponse](good, find).ErrorCode == 0 &&
+			brokertest.Request[*kmsg.HeartbeatResponse](good, beat).ErrorCode == kerr.UnknownMemberID.Code
 	})
 
 	for range 40 {
-		part := dial(t, b)
-		part.write(binary.BigEndian.AppendUint32(nil, 1<<20))
-		part.write(make([]byte, 50_000))
+		part := brokertest.Dial(t, b)
+		part.Write(binary.BigEndian.AppendUint32(nil, 1<<20))
+		part.Write(make([]byte, 50_000))
 	}
-	fetch := fetchRequest("wide", 0, 0, time.Hour)
+	fetch := brokertest.FetchRequest("wide", 0, 0, time.Hour)
 	for i := int32(1); i < wide; i++ {
 		p := fetch.Topics[0].Partitions[0]
 		p.Partition = i
@@ -56,28 +57,28 @@ func TestNobodyWaitsForOthersClients(t *testing.T) {
 	join.Protocols = append(join.Protocols, protocol)
 	metadata := kmsg.NewPtrMetadataRequest()
 	for range 60 {
-		dial(t, b).send(fetch)
-		dial(t, b).send(join)
-		dial(t, b).send(metadata)
+		brokertest.Dial(t, b).Send(fetch)
+		brokertest.Dial(t, b).Send(join)
+		brokertest.Dial(t, b).Send(metadata)
 	}
 	for range 3 {
 		for _, size := range []int{10, 500_000} {
-			require.Zero(t, produceOne(good, "t", 0, records(string(make([]byte, size)))).ErrorCode)
+			require.Zero(t, good.Produce("t", 0, brokertest.Batch(string(make([]byte, size)))).ErrorCode)
 		}
-		require.NotEmpty(t, fetchOne(good, "t", 0, 0, 0).RecordBatches)
+		require.NotEmpty(t, good.Fetch("t", 0, 0, 0).RecordBatches)
 	}
-	require.Positive(t, b.HeldRequestBytes())
+	require.Positive(t, brokertest.Inspect(b).HeldRequestBytes())
 }
 
 // Goal: a producer is told that its request is longer than the node takes. Method: a batch
 // that its topic allows; the connection goes on.
 func TestTooLongRequestIsAnswered(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), leastMemory)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "films", map[string]string{"max.message.bytes": "60000000"})
-	got := produceOne(r, "films", 0, make([]byte, 40_000_000))
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), leastMemory)
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("films", map[string]string{"max.message.bytes": "60000000"})
+	got := r.Produce("films", 0, make([]byte, 40_000_000))
 	require.Equal(t, kerr.MessageTooLarge.Code, got.ErrorCode)
-	require.Zero(t, produceOne(r, "films", 0, records("x")).ErrorCode)
+	require.Zero(t, r.Produce("films", 0, brokertest.Batch("x")).ErrorCode)
 }

@@ -15,22 +15,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 )
 
 // A client is told the addresses of the listener that it came in on.
 func TestMetadataAnswersForTheListener(t *testing.T) {
 	t.Parallel()
-	cfg := nodeConfig(t)
+	cfg := brokertest.Config(t, brokertest.Small)
 	cfg.Listeners = []broker.Listener{
 		{Name: "INTERNAL", Addr: "127.0.0.1:0"},
 		{Name: "EXTERNAL", Addr: "127.0.0.1:0", Advertise: "broker.example:0"},
 	}
-	b, err := broker.Start(t.Context(), cfg)
-	require.NoError(t, err)
-	defer closeBroker(t, b)
+	b := brokertest.StartConfig(t, cfg)
+	defer brokertest.Stop(t, b)
 	for i, host := range []string{"127.0.0.1", "broker.example"} {
 		l := b.Addrs().Listeners[i]
-		cl, err := newClient(kgo.SeedBrokers(l.Addr))
+		cl, err := brokertest.NewClient(kgo.SeedBrokers(l.Addr))
 		require.NoError(t, err)
 		defer cl.Close()
 		m, err := kadm.NewClient(cl).BrokerMetadata(t.Context())
@@ -68,16 +68,16 @@ func TestParseListeners(t *testing.T) {
 // waits for two others that never come.
 func TestKafkaPortIsClosedUntilTheNodeServes(t *testing.T) {
 	t.Parallel()
-	cfg := nodeConfig(t)
-	cfg.KafkaAddr, cfg.AdminAddr = freePort(t), freePort(t)
-	cfg.Expect, cfg.Join = 3, []string{freePort(t)}
+	cfg := brokertest.Config(t, brokertest.Small)
+	cfg.KafkaAddr, cfg.AdminAddr = brokertest.FreeAddr(t), brokertest.FreeAddr(t)
+	cfg.Expect, cfg.Join = 3, []string{brokertest.FreeAddr(t)}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
 		_, err := broker.Start(ctx, cfg)
 		ended <- err
 	}()
-	eventually(t, func() bool {
+	brokertest.Eventually(t, func() bool {
 		resp, err := http.Get("http://" + cfg.AdminAddr + "/ready")
 		if err != nil {
 			return false

@@ -3,8 +3,6 @@ package broker_test
 import (
 	"context"
 	"encoding/json"
-	"io"
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -15,33 +13,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
+	"chronik/internal/tier"
 	"chronik/protocol/adminapi"
 )
-
-func fromAdmin(t *testing.T, b *broker.Broker, path string) string {
-	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+b.Addrs().Admin+path, nil)
-	require.NoError(t, err)
-	resp, err := http.DefaultClient.Do(req)
-	require.NoError(t, err)
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	require.NoError(t, err)
-	require.Equal(t, http.StatusOK, resp.StatusCode, "%s", body)
-	return string(body)
-}
 
 // Goal: metrics and the overview tell what clients write and read by topic, and how far each
 // group is behind, also one whose name is no text and one that has no members. Method: ten
 // records, of which the group has read six; the seventh is an hour old.
 func TestLoadByTopicAndGroup(t *testing.T) {
 	t.Parallel()
-	b := start(t, t.TempDir())
+	b := brokertest.Start(t)
 	defer func() { require.NoError(t, b.Close(context.Background())) }()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl, err := newClient(kgo.SeedBrokers(b.Addrs().Kafka), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	cl, err := brokertest.NewClient(kgo.SeedBrokers(b.Addrs().Kafka), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	require.NoError(t, err)
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
@@ -59,7 +45,7 @@ func TestLoadByTopicAndGroup(t *testing.T) {
 		require.NoError(t, adm.CommitAllOffsets(ctx, group, at))
 	}
 	require.EventuallyWithT(t, func(c *assert.CollectT) { // a scrape that takes long shows what was before
-		metrics := fromAdmin(t, b, "/metrics")
+		metrics := brokertest.Get(t, b, "/metrics")
 		for _, want := range []string{
 			`chronik_topic_produced_records_total{topic="orders"} 10`, `chronik_topic_fetched_records_total{topic="orders"} 10`,
 			`chronik_group_lag_records{group="g",topic="orders"} 4`, `chronik_group_lag_records{group="\"\\xff\"",topic="orders"} 4`,
@@ -68,14 +54,14 @@ func TestLoadByTopicAndGroup(t *testing.T) {
 		} {
 			assert.Contains(c, metrics, want)
 		}
-	}, patience, 100*time.Millisecond)
+	}, tier.Timeout, 100*time.Millisecond)
 	var o adminapi.Overview
-	require.NoError(t, json.Unmarshal([]byte(fromAdmin(t, b, "/api/v1/overview")), &o))
+	require.NoError(t, json.Unmarshal([]byte(brokertest.Get(t, b, "/api/v1/overview")), &o))
 	require.Len(t, o.Groups, 2)
 	require.Equal(t, int64(4), o.Groups[0].Lag)
-	require.InDelta(t, 3600, *o.Groups[0].LagSeconds, patience.Seconds())
+	require.InDelta(t, 3600, *o.Groups[0].LagSeconds, tier.Timeout.Seconds())
 	i := slices.IndexFunc(o.Topics, func(t adminapi.TopicLoad) bool { return t.Topic == "orders" })
 	require.Equal(t, int64(10), o.Topics[i].RecordsIn)
 	require.Positive(t, o.Topics[i].Bytes)
-	require.Contains(t, strings.ReplaceAll(fromAdmin(t, b, "/"), "\n", ""), "Consumer groups")
+	require.Contains(t, strings.ReplaceAll(brokertest.Get(t, b, "/"), "\n", ""), "Consumer groups")
 }

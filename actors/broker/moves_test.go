@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/protocol/adminapi"
 )
@@ -26,13 +27,13 @@ import (
 // workers, and remembers what was acknowledged.
 type load struct {
 	mu    sync.Mutex // guards acked
-	acked map[spot]string
+	acked brokertest.Acked
 	stop  context.CancelFunc
 	wg    sync.WaitGroup
 }
 
 func startLoad(ctx context.Context, t *testing.T, cl *kgo.Client, workers int) *load {
-	l := &load{acked: make(map[spot]string)}
+	l := &load{acked: make(brokertest.Acked)}
 	work, stop := context.WithCancel(ctx)
 	l.stop = stop
 	for w := range workers {
@@ -45,7 +46,7 @@ func startLoad(ctx context.Context, t *testing.T, cl *kgo.Client, workers int) *
 					return
 				}
 				l.mu.Lock()
-				l.acked[spot{r.Partition, r.Offset}] = v
+				l.acked[brokertest.PositionOf(r)] = v
 				l.mu.Unlock()
 			}
 		})
@@ -63,10 +64,10 @@ func (l *load) count() int {
 func (l *load) more(t *testing.T, n int) {
 	t.Helper()
 	want := l.count() + n
-	eventually(t, func() bool { return l.count() >= want })
+	brokertest.Eventually(t, func() bool { return l.count() >= want })
 }
 
-func (l *load) end() map[spot]string {
+func (l *load) end() brokertest.Acked {
 	l.stop()
 	l.wg.Wait()
 	return l.acked
@@ -99,25 +100,12 @@ func reassignment(topic string, partition int32, replicas []int32) *kmsg.AlterPa
 	return req
 }
 
-// arrived waits until nothing moves and all nodes know where everything is.
-func (c *trio) arrived(ctx context.Context) {
-	c.t.Helper()
-	eventually(c.t, func() bool {
-		for _, b := range c.b {
-			if b != nil && len(status(ctx, c.t, b).Moves) > 0 {
-				return false
-			}
-		}
-		return true
-	}, "partitions are still moving")
-}
-
 // topicAt returns a topic as a node tells of it that knows its partitions: any is asked, and a
 // new topic is not known to all at once.
 func topicAt(ctx context.Context, t *testing.T, cl *kgo.Client, topic string) kadm.TopicDetail {
 	t.Helper()
 	var d kadm.TopicDetail
-	eventually(t, func() bool {
+	brokertest.Eventually(t, func() bool {
 		m, err := kadm.NewClient(cl).Metadata(ctx, topic)
 		require.NoError(t, err)
 		d = m.Topics[topic]
@@ -154,19 +142,19 @@ func after(node, n int32) []int32 {
 func TestPartitionMovesUnderLoad(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl, err := newClient(c.seeds(), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	cl, err := brokertest.NewClient(c.Seeds(), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	require.NoError(t, err)
 	defer cl.Close()
-	_, err = createWithin(ctx, kadm.NewClient(cl), 2, 3, nil, "t")
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 2, 3, nil, "t")
 	require.NoError(t, err)
-	reader, err := newClient(c.seeds(), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	reader, err := brokertest.NewClient(c.Seeds(), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	require.NoError(t, err)
 	defer reader.Close()
 	l := startLoad(ctx, t, cl, 4)
-	got := make(map[spot]string)
+	got := make(brokertest.Acked)
 	follow := func(n int) {
 		t.Helper()
 		for len(got) < n {
@@ -174,7 +162,7 @@ func TestPartitionMovesUnderLoad(t *testing.T) {
 			require.NoError(t, ctx.Err(), "read %d of %d", len(got), n)
 			require.NoError(t, fs.Err())
 			fs.EachRecord(func(r *kgo.Record) {
-				at := spot{r.Partition, r.Offset}
+				at := brokertest.PositionOf(r)
 				// Not NotContains: that compares with every key, and with thousands
 				// of them the reader falls ever further behind the writers.
 				_, twice := got[at]
@@ -188,11 +176,11 @@ func TestPartitionMovesUnderLoad(t *testing.T) {
 		l.more(t, 100)
 		next := after(preferredAt(ctx, t, cl, "t", 0), 1)
 		require.NoError(t, reassignTo(ctx, t, cl, "t", 0, next))
-		c.arrived(ctx)
+		c.AwaitMoves(ctx)
 		l.more(t, 100)
 		follow(l.count() - 50)
 		var leader, raised int32
-		eventually(t, func() bool {
+		brokertest.Eventually(t, func() bool {
 			leader, raised = leaderAt(ctx, t, cl, "t", 0)
 			return leader == next[0]
 		}, "round %d: node %d leads", round, next[0])
@@ -202,13 +190,13 @@ func TestPartitionMovesUnderLoad(t *testing.T) {
 	acked := l.end()
 	follow(len(acked))
 	require.Equal(t, acked, got)
-	readAll(ctx, t, c.seeds(), acked)
-	require.Empty(t, status(ctx, t, c.b[0]).Moves)
+	brokertest.ReadAll(ctx, t, c.Seeds(), acked)
+	require.Empty(t, brokertest.Status(ctx, t, c.Nodes[0]).Moves)
 
 	// What was moved is like any other partition after a restart.
-	c.stopAll()
-	c.start(0, 1, 2)
-	readAll(ctx, t, c.seeds(), acked)
+	c.StopAll()
+	c.Start(0, 1, 2)
+	brokertest.ReadAll(ctx, t, c.Seeds(), acked)
 }
 
 // Goal: requests that make no sense are refused in words of the protocol, and a
@@ -216,11 +204,11 @@ func TestPartitionMovesUnderLoad(t *testing.T) {
 func TestReassignmentsAreChecked(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl := client(t, c.b[0])
-	_, err := createWithin(ctx, kadm.NewClient(cl), 1, 3, nil, "t")
+	cl := brokertest.Client(t, c.Nodes[0])
+	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(cl), 1, 3, nil, "t")
 	require.NoError(t, err)
 	for want, ask := range map[error]struct {
 		topic    string
@@ -238,13 +226,13 @@ func TestReassignmentsAreChecked(t *testing.T) {
 	require.ErrorIs(t, reassignTo(ctx, t, cl, "t", 1, []int32{1, 2, 3}), kerr.UnknownTopicOrPartition)
 
 	require.NoError(t, reassignTo(ctx, t, cl, "t", 0, topicAt(ctx, t, cl, "t").Partitions[0].Replicas))
-	c.arrived(ctx)
+	c.AwaitMoves(ctx)
 
 	// A factor of its own: the partition moves to a shard that is made for it.
 	require.NoError(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr())
 	require.NoError(t, reassignTo(ctx, t, cl, "t", 0, []int32{2}))
-	c.arrived(ctx)
-	eventually(t, func() bool {
+	c.AwaitMoves(ctx)
+	brokertest.Eventually(t, func() bool {
 		m, err := kadm.NewClient(cl).Metadata(ctx, "t")
 		require.NoError(t, err)
 		p := m.Topics["t"].Partitions[0]
@@ -259,26 +247,26 @@ func TestMovesAreGivenUpAndResumed(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	slow := func(c *broker.Config) { c.MoveBytesPerSecond = 200 << 10 }
-	c := startTrioWith(t, slow)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3, slow)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl, err := newClient(c.seeds(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl, err := brokertest.NewClient(c.Seeds(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	require.NoError(t, err)
 	defer cl.Close()
-	_, err = createWithin(ctx, kadm.NewClient(cl), 1, 3, nil, "t")
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 1, 3, nil, "t")
 	require.NoError(t, err)
-	acked := make(map[spot]string)
+	acked := make(brokertest.Acked)
 	for i := range 15 { // 1.5 MB, which take 7 s
 		r := &kgo.Record{Topic: "t", Value: fmt.Appendf(nil, "%d-%0100000d", i, i)}
 		require.NoError(t, cl.ProduceSync(ctx, r).FirstErr())
-		acked[spot{r.Partition, r.Offset}] = string(r.Value)
+		acked[brokertest.PositionOf(r)] = string(r.Value)
 	}
 	l := startLoad(ctx, t, cl, 2)
 	home := preferredAt(ctx, t, cl, "t", 0)
 	require.NoError(t, reassignTo(ctx, t, cl, "t", 0, after(home, 1)))
 	require.NoError(t, reassignTo(ctx, t, cl, "t", 0, after(home, 1)), "a repetition")
-	eventually(t, func() bool {
-		moves := status(ctx, t, c.b[0]).Moves
+	brokertest.Eventually(t, func() bool {
+		moves := brokertest.Status(ctx, t, c.Nodes[0]).Moves
 		if len(moves) != 1 {
 			return false
 		}
@@ -286,7 +274,7 @@ func TestMovesAreGivenUpAndResumed(t *testing.T) {
 		return m.Topic == "t" && m.BytesDone != nil && *m.BytesDone > 0 && *m.BytesTotal > *m.BytesDone && *m.BytesPerSecond > 0 && m.ETASeconds != nil
 	}, "progress is told")
 	require.NoError(t, reassignTo(ctx, t, cl, "t", 0, nil))
-	c.arrived(ctx)
+	c.AwaitMoves(ctx)
 	l.more(t, 50)
 	require.Equal(t, home, preferredAt(ctx, t, cl, "t", 0))
 
@@ -294,16 +282,16 @@ func TestMovesAreGivenUpAndResumed(t *testing.T) {
 	require.NoError(t, reassignTo(ctx, t, cl, "t", 0, after(home, 1)))
 	require.NoError(t, reassignTo(ctx, t, cl, "t", 0, after(home, 2)))
 	l.more(t, 50)
-	i, _ := c.byNode(after(home, 2)[0])
-	c.stop(i)
+	i, _ := c.ByID(after(home, 2)[0])
+	c.Stop(i)
 	l.more(t, 50)
-	c.cfgs[i].MoveBytesPerSecond = 0
-	c.start(i)
+	c.Configs[i].MoveBytesPerSecond = 0
+	c.Start(i)
 	// Whoever leads the new shard meanwhile goes on; leadership comes back later.
-	c.arrived(ctx)
+	c.AwaitMoves(ctx)
 	l.more(t, 50)
 	maps.Copy(acked, l.end())
-	readAll(ctx, t, c.seeds(), acked)
+	brokertest.ReadAll(ctx, t, c.Seeds(), acked)
 }
 
 // Goal: a move keeps to the rate that kafka-reassign-partitions --throttle sets, and no
@@ -311,14 +299,14 @@ func TestMovesAreGivenUpAndResumed(t *testing.T) {
 func TestThrottledMove(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl, err := newClient(c.seeds(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl, err := brokertest.NewClient(c.Seeds(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	require.NoError(t, err)
 	defer cl.Close()
 	a := kadm.NewClient(cl)
-	_, err = createWithin(ctx, a, 1, 1, nil, "t")
+	_, err = brokertest.CreateTopic(ctx, a, 1, 1, nil, "t")
 	require.NoError(t, err)
 	for range 10 { // 1 MB
 		require.NoError(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: make([]byte, 100_000)}).FirstErr())
@@ -336,7 +324,7 @@ func TestThrottledMove(t *testing.T) {
 	home := preferredAt(ctx, t, cl, "t", 0)
 	began := time.Now()
 	require.NoError(t, reassignTo(ctx, t, cl, "t", 0, []int32{home%3 + 1}))
-	c.arrived(ctx)
+	c.AwaitMoves(ctx)
 	const atOnce = 400_000 // what may go before the first pause, with room for long batches
 	require.Greater(t, time.Since(began).Seconds(), float64(1_000_000-atOnce)/rate)
 
@@ -345,13 +333,13 @@ func TestThrottledMove(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, set[0].Err)
 	require.NoError(t, reassignTo(ctx, t, cl, "t", 0, []int32{home}))
-	eventually(t, func() bool {
-		moves := status(ctx, t, c.b[0]).Moves
+	brokertest.Eventually(t, func() bool {
+		moves := brokertest.Status(ctx, t, c.Nodes[0]).Moves
 		return len(moves) == 1 && moves[0].BytesDone != nil && *moves[0].BytesDone > 0
 	})
 	_, err = a.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "follower.replication.throttled.replicas"}}, "t")
 	require.NoError(t, err)
-	c.arrived(ctx)
+	c.AwaitMoves(ctx)
 	require.Equal(t, home, preferredAt(ctx, t, cl, "t", 0))
 }
 
@@ -360,13 +348,13 @@ func TestThrottledMove(t *testing.T) {
 func TestCoordinatorMovesWithItsPartition(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl := client(t, c.b[0])
-	_, err := createWithin(ctx, kadm.NewClient(cl), 1, 3, nil, "t")
+	cl := brokertest.Client(t, c.Nodes[0])
+	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(cl), 1, 3, nil, "t")
 	require.NoError(t, err)
-	member, err := newClient(c.seeds(), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(),
+	member, err := brokertest.NewClient(c.Seeds(), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	require.NoError(t, err)
 	defer member.Close()
@@ -379,9 +367,9 @@ func TestCoordinatorMovesWithItsPartition(t *testing.T) {
 			fs.EachRecord(func(r *kgo.Record) { got = r.Offset + 1 })
 		}
 		// The nodes that are asked for the coordinator may not have heard of it yet.
-		eventually(t, func() bool { return member.CommitUncommittedOffsets(ctx) == nil })
+		brokertest.Eventually(t, func() bool { return member.CommitUncommittedOffsets(ctx) == nil })
 		var offsets kadm.OffsetResponses
-		eventually(t, func() bool {
+		brokertest.Eventually(t, func() bool {
 			var err error
 			offsets, err = kadm.NewClient(cl).FetchOffsets(ctx, "g")
 			return err == nil
@@ -395,8 +383,8 @@ func TestCoordinatorMovesWithItsPartition(t *testing.T) {
 		for p := range int32(3) {
 			require.NoError(t, reassignTo(ctx, t, cl, "__consumer_offsets", p, []int32{to}))
 		}
-		c.arrived(ctx)
-		eventually(t, func() bool {
+		c.AwaitMoves(ctx)
+		brokertest.Eventually(t, func() bool {
 			found := kadm.NewClient(cl).FindGroupCoordinators(ctx, "g")
 			return found["g"].Err == nil && found["g"].NodeID == to
 		}, "node %d is the coordinator", to)
@@ -409,13 +397,13 @@ func TestCoordinatorMovesWithItsPartition(t *testing.T) {
 func TestRebalanceMovesBytes(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl, err := newClient(c.seeds(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl, err := brokertest.NewClient(c.Seeds(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	require.NoError(t, err)
 	defer cl.Close()
-	_, err = createWithin(ctx, kadm.NewClient(cl), 6, 3, nil, "t")
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 6, 3, nil, "t")
 	require.NoError(t, err)
 	var heavy []int32 // the partitions that one node is to lead, whoever leads them now
 	for _, p := range topicAt(ctx, t, cl, "t").Partitions.Sorted() {
@@ -424,33 +412,33 @@ func TestRebalanceMovesBytes(t *testing.T) {
 		}
 	}
 	require.Len(t, heavy, 2)
-	acked := make(map[spot]string)
+	acked := make(brokertest.Acked)
 	for i := range 40 {
 		for _, p := range heavy {
 			r := &kgo.Record{Topic: "t", Partition: p, Value: fmt.Appendf(nil, "%d-%d-%0200000d", p, i, 0)}
 			require.NoError(t, cl.ProduceSync(ctx, r).FirstErr())
-			acked[spot{r.Partition, r.Offset}] = string(r.Value)
+			acked[brokertest.PositionOf(r)] = string(r.Value)
 		}
 	}
-	eventually(t, func() bool { // a shard that changes its leader is waited for
+	brokertest.Eventually(t, func() bool { // a shard that changes its leader is waited for
 		var plan adminapi.Progress
-		code, failure := adminRequest(ctx, t, c.b[0], "POST", "/api/v1/cluster/rebalance", adminapi.Change{DryRun: true}, &plan)
+		code, failure := brokertest.JSON(ctx, t, c.Nodes[0], "POST", "/api/v1/cluster/rebalance", adminapi.Change{DryRun: true}, &plan)
 		require.Equal(t, 200, code, failure)
 		return strings.Contains(fmt.Sprint(plan.Steps), "of t moves from shard")
 	})
-	require.Empty(t, status(ctx, t, c.b[0]).Moves, "nothing was done")
+	require.Empty(t, brokertest.Status(ctx, t, c.Nodes[0]).Moves, "nothing was done")
 	// A leader that has just got its shard back tells no sizes for a moment. That must not
 	// look as if nothing were left to do.
-	for _, s := range status(ctx, t, c.b[0]).Shards {
+	for _, s := range brokertest.Status(ctx, t, c.Nodes[0]).Shards {
 		if s.Kind == "data" && s.Preferred == 1 {
-			pursue(ctx, t, c.b[0], adminapi.Change{Action: adminapi.ActionTransfer, Shard: s.ID, Node: "2"})
+			brokertest.ApplyChange(ctx, t, c.Nodes[0], adminapi.Change{Action: adminapi.ActionTransfer, Shard: s.ID, Node: "2"})
 		}
 	}
-	pursue(ctx, t, c.b[1], adminapi.Change{Action: adminapi.ActionRebalance})
-	eventually(t, func() bool { // any node is asked, and it may lag
+	brokertest.ApplyChange(ctx, t, c.Nodes[1], adminapi.Change{Action: adminapi.ActionRebalance})
+	brokertest.Eventually(t, func() bool { // any node is asked, and it may lag
 		return preferredAt(ctx, t, cl, "t", heavy[0]) != preferredAt(ctx, t, cl, "t", heavy[1])
 	}, "the two partitions with records have leaders of their own")
-	readAll(ctx, t, c.seeds(), acked)
+	brokertest.ReadAll(ctx, t, c.Seeds(), acked)
 }
 
 // Goal: a node that joins a cluster with data leads and follows as much as the others
@@ -458,24 +446,24 @@ func TestRebalanceMovesBytes(t *testing.T) {
 func TestRebalanceFillsNewNode(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl, err := newClient(c.seeds(), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	cl, err := brokertest.NewClient(c.Seeds(), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	require.NoError(t, err)
 	defer cl.Close()
-	_, err = createWithin(ctx, kadm.NewClient(cl), 24, 3, nil, "t")
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 24, 3, nil, "t")
 	require.NoError(t, err)
 	l := startLoad(ctx, t, cl, 2)
 	l.more(t, 200)
-	cfg := c.joiner()
-	c.cfgs, c.b = append(c.cfgs, cfg), append(c.b, nil)
-	c.start(3)
-	eventually(t, func() bool {
-		st := status(ctx, t, c.b[0])
+	cfg := c.JoinConfig()
+	c.Configs, c.Nodes = append(c.Configs, cfg), append(c.Nodes, nil)
+	c.Start(3)
+	brokertest.Eventually(t, func() bool {
+		st := brokertest.Status(ctx, t, c.Nodes[0])
 		return len(st.Nodes) == 4 && st.Nodes[3].Leads > 0
 	}, "the node has shards to lead")
-	pursue(ctx, t, c.b[1], adminapi.Change{Action: adminapi.ActionRebalance})
+	brokertest.ApplyChange(ctx, t, c.Nodes[1], adminapi.Change{Action: adminapi.ActionRebalance})
 	held := make(map[int32]int)
 	for _, p := range topicAt(ctx, t, cl, "t").Partitions {
 		for _, r := range p.Replicas {
@@ -486,9 +474,9 @@ func TestRebalanceFillsNewNode(t *testing.T) {
 		require.InDelta(t, 18, held[node+1], 6, "partitions by node: %v", held)
 	}
 	l.more(t, 200)
-	c.stop(0)
+	c.Stop(0)
 	l.more(t, 200)
-	readAll(ctx, t, c.seeds(), l.end())
+	brokertest.ReadAll(ctx, t, c.Seeds(), l.end())
 }
 
 // Goal (R19): a cluster that began as one node and grows to three ends with three
@@ -497,25 +485,24 @@ func TestRebalanceFillsNewNode(t *testing.T) {
 func TestR19FactorGrowsWithTheCluster(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	c := &trio{t: t, b: make([]*broker.Broker, 3), cfgs: []broker.Config{nodeConfig(t), nodeConfig(t), nodeConfig(t)}}
-	t.Cleanup(c.stopAll)
-	c.start(0)
-	cl, err := newClient(c.seeds(), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	c := brokertest.NewCluster(t, brokertest.Config(t, brokertest.Small), brokertest.Config(t, brokertest.Small), brokertest.Config(t, brokertest.Small))
+	c.Start(0)
+	cl, err := brokertest.NewClient(c.Seeds(), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	require.NoError(t, err)
 	defer cl.Close()
-	_, err = createWithin(ctx, kadm.NewClient(cl), 3, -1, nil, "t")
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 3, -1, nil, "t")
 	require.NoError(t, err)
 	require.NoError(t, kadm.NewClient(cl).CommitAllOffsets(ctx, "g", kadm.OffsetsFromRecords(kgo.Record{Topic: "t", Offset: 41})))
 	l := startLoad(ctx, t, cl, 2)
 	l.more(t, 100)
 	for i := range 2 {
-		c.cfgs[i+1].Join = []string{c.b[0].Addrs().Gossip}
-		c.start(i + 1)
+		c.Configs[i+1].Join = []string{c.Nodes[0].Addrs().Gossip}
+		c.Start(i + 1)
 	}
 	for _, topic := range []string{"t", "__consumer_offsets"} {
-		eventually(t, func() bool {
+		brokertest.Eventually(t, func() bool {
 			m, err := kadm.NewClient(cl).Metadata(ctx, topic)
 			require.NoError(t, err)
 			for _, p := range m.Topics[topic].Partitions {
@@ -526,13 +513,13 @@ func TestR19FactorGrowsWithTheCluster(t *testing.T) {
 			return len(m.Topics[topic].Partitions) == 3
 		}, "%s has three replicas", topic)
 	}
-	eventually(t, func() bool { return len(status(ctx, t, c.b[1]).Problems) == 0 })
+	brokertest.Eventually(t, func() bool { return len(brokertest.Status(ctx, t, c.Nodes[1]).Problems) == 0 })
 	l.more(t, 100)
-	c.stop(0)
+	c.Stop(0)
 	l.more(t, 100)
 	acked := l.end()
-	readAll(ctx, t, c.seeds(), acked)
-	rest, err := newClient(c.seeds())
+	brokertest.ReadAll(ctx, t, c.Seeds(), acked)
+	rest, err := brokertest.NewClient(c.Seeds())
 	require.NoError(t, err)
 	defer rest.Close()
 	offsets, err := kadm.NewClient(rest).FetchOffsets(ctx, "g")
@@ -548,37 +535,37 @@ func TestR19FactorGrowsWithTheCluster(t *testing.T) {
 func TestSealedPartitionIsServedAgain(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl, err := newClient(c.seeds())
+	cl, err := brokertest.NewClient(c.Seeds())
 	require.NoError(t, err)
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
-	_, err = createWithin(ctx, adm, 1, 3, nil, "t")
+	_, err = brokertest.CreateTopic(ctx, adm, 1, 3, nil, "t")
 	require.NoError(t, err)
-	_, err = createWithin(ctx, adm, 1, 3, nil, "lonely")
+	_, err = brokertest.CreateTopic(ctx, adm, 1, 3, nil, "lonely")
 	require.NoError(t, err)
 	require.NoError(t, reassignTo(ctx, t, cl, "lonely", 0, []int32{3}))
-	c.arrived(ctx)
+	c.AwaitMoves(ctx)
 	lonely := uint64(0)
-	for _, s := range status(ctx, t, c.b[0]).Shards {
+	for _, s := range brokertest.Status(ctx, t, c.Nodes[0]).Shards {
 		if s.Kind == "data" && len(s.Replicas) == 1 {
 			lonely = s.ID
 		}
 	}
 	require.NotZero(t, lonely)
-	third, _ := c.byNode(3)
-	c.stop(third)
+	third, _ := c.ByID(3)
+	c.Stop(third)
 	l := startLoad(ctx, t, cl, 1)
 	l.more(t, 20)
 	leader, _ := leaderAt(ctx, t, cl, "t", 0)
-	_, b := c.byNode(leader)
-	require.NoError(t, b.BeginMove(ctx, "t", lonely))
-	eventually(t, func() bool { return b.SealMove(ctx, "t") == nil })
+	_, b := c.ByID(leader)
+	require.NoError(t, brokertest.Inspect(b).BeginMove(ctx, "t", lonely))
+	brokertest.Eventually(t, func() bool { return brokertest.Inspect(b).SealMove(ctx, "t") == nil })
 	l.more(t, 20)
-	c.arrived(ctx)
-	readAll(ctx, t, c.seeds(), l.end())
+	c.AwaitMoves(ctx)
+	brokertest.ReadAll(ctx, t, c.Seeds(), l.end())
 }
 
 // Goal: a topic can be deleted while its partition moves: both shards forget it,
@@ -586,14 +573,14 @@ func TestSealedPartitionIsServedAgain(t *testing.T) {
 func TestTopicIsDeletedWhileItMoves(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrioWith(t, func(c *broker.Config) { c.MoveBytesPerSecond = 100 << 10 })
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3, func(c *broker.Config) { c.MoveBytesPerSecond = 100 << 10 })
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl, err := newClient(c.seeds(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl, err := brokertest.NewClient(c.Seeds(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	require.NoError(t, err)
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
-	_, err = createWithin(ctx, adm, 1, 3, nil, "t")
+	_, err = brokertest.CreateTopic(ctx, adm, 1, 3, nil, "t")
 	require.NoError(t, err)
 	for i := range 10 {
 		require.NoError(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: fmt.Appendf(nil, "%0200000d", i)}).FirstErr())
@@ -601,13 +588,13 @@ func TestTopicIsDeletedWhileItMoves(t *testing.T) {
 	require.NoError(t, reassignTo(ctx, t, cl, "t", 0, after(preferredAt(ctx, t, cl, "t", 0), 1)))
 	_, err = adm.DeleteTopics(ctx, "t")
 	require.NoError(t, err)
-	c.arrived(ctx)
-	_, err = createWithin(ctx, adm, 1, 3, nil, "t")
+	c.AwaitMoves(ctx)
+	_, err = brokertest.CreateTopic(ctx, adm, 1, 3, nil, "t")
 	require.NoError(t, err)
-	again, err := newClient(c.seeds())
+	again, err := brokertest.NewClient(c.Seeds())
 	require.NoError(t, err)
 	defer again.Close()
 	r := &kgo.Record{Topic: "t", Value: []byte("new")}
 	require.NoError(t, again.ProduceSync(ctx, r).FirstErr())
-	readAll(ctx, t, c.seeds(), map[spot]string{{0, 0}: "new"})
+	brokertest.ReadAll(ctx, t, c.Seeds(), brokertest.Acked{{Partition: 0, Offset: 0}: "new"})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/broker/brokertest"
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
@@ -24,8 +25,7 @@ func recordsAt(t *testing.T, timestamps ...int64) []byte {
 	return built
 }
 
-func listOffset(r *raw, version int16, topic string, timestamp int64) *kmsg.ListOffsetsResponseTopicPartition {
-	r.t.Helper()
+func listOffset(r *brokertest.Conn, version int16, topic string, timestamp int64) *kmsg.ListOffsetsResponseTopicPartition {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.SetVersion(version)
 	rt := kmsg.NewListOffsetsRequestTopic()
@@ -34,7 +34,7 @@ func listOffset(r *raw, version int16, topic string, timestamp int64) *kmsg.List
 	p.Timestamp = timestamp
 	rt.Partitions = append(rt.Partitions, p)
 	req.Topics = append(req.Topics, rt)
-	return &ask[*kmsg.ListOffsetsResponse](r, req).Topics[0].Partitions[0]
+	return &brokertest.Request[*kmsg.ListOffsetsResponse](r, req).Topics[0].Partitions[0]
 }
 
 // Goal: every kind of timestamp is answered as Kafka answers it for a topic without
@@ -42,19 +42,19 @@ func listOffset(r *raw, version int16, topic string, timestamp int64) *kmsg.List
 // on a log whose start was moved and whose largest timestamp is not the last.
 func TestListOffsetsOfEveryKind(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
-	createTopic(t, r, "empty", nil)
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
+	r.CreateTopic("empty", nil)
 	now := time.Now().UnixMilli()
-	require.Zero(t, produceOne(r, "t", 0, recordsAt(t, now-9000, now-8000, now-1000)).ErrorCode)
-	require.Zero(t, produceOne(r, "t", 0, recordsAt(t, now-2000)).ErrorCode)
-	epoch := batch.Batch(fetchOne(r, "t", 0, 0, 0).RecordBatches).LeaderEpoch()
+	require.Zero(t, r.Produce("t", 0, recordsAt(t, now-9000, now-8000, now-1000)).ErrorCode)
+	require.Zero(t, r.Produce("t", 0, recordsAt(t, now-2000)).ErrorCode)
+	epoch := batch.Batch(r.Fetch("t", 0, 0, 0).RecordBatches).LeaderEpoch()
 	cut := kmsg.NewPtrDeleteRecordsRequest()
 	cut.TimeoutMillis = 15_000
 	cut.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 1}}}}
-	require.Zero(t, ask[*kmsg.DeleteRecordsResponse](r, cut).Topics[0].Partitions[0].ErrorCode)
+	require.Zero(t, brokertest.Request[*kmsg.DeleteRecordsResponse](r, cut).Topics[0].Partitions[0].ErrorCode)
 
 	for _, c := range []struct {
 		name                   string
@@ -102,15 +102,15 @@ func TestListOffsetsOfEveryKind(t *testing.T) {
 func TestOffsetForLeaderEpoch(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem(1)
-	b := startOn(t, disk, nil)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
-	require.Zero(t, produceOne(r, "t", 0, records("a", "b")).ErrorCode)
+	b := brokertest.Start(t, brokertest.OnFS(disk))
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
+	require.Zero(t, r.Produce("t", 0, brokertest.Batch("a", "b")).ErrorCode)
 	first := listOffset(r, 4, "t", -1).LeaderEpoch
-	closeBroker(t, b)
-	b = startOn(t, disk, nil)
-	defer closeBroker(t, b)
-	r = dial(t, b)
+	brokertest.Stop(t, b)
+	b = brokertest.Start(t, brokertest.OnFS(disk))
+	defer brokertest.Stop(t, b)
+	r = brokertest.Dial(t, b)
 	second := listOffset(r, 4, "t", -1).LeaderEpoch
 	require.Greater(t, second, first)
 
@@ -123,10 +123,10 @@ func TestOffsetForLeaderEpoch(t *testing.T) {
 		p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = partition, current, epoch
 		rt.Partitions = append(rt.Partitions, p)
 		req.Topics = append(req.Topics, rt)
-		return ask[*kmsg.OffsetForLeaderEpochResponse](r, req).Topics[0].Partitions[0]
+		return brokertest.Request[*kmsg.OffsetForLeaderEpochResponse](r, req).Topics[0].Partitions[0]
 	}
 	require.EqualValues(t, 2, end(4, 0, second, second).EndOffset, "an epoch without records ends at the log's end")
-	require.Zero(t, produceOne(r, "t", 0, records("c")).ErrorCode)
+	require.Zero(t, r.Produce("t", 0, brokertest.Batch("c")).ErrorCode)
 	for v := int16(2); v <= 4; v++ {
 		for _, c := range []struct {
 			partition, current, asked int32

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"chronik/actors/broker/brokertest"
 	"chronik/protocol"
 	"chronik/wal/vfs"
 )
@@ -19,10 +20,10 @@ func encoded(resp kmsg.Response) int { return len(protocol.AppendResponseFrame(n
 // and for the same one a thousand times.
 func TestAThingIsDescribedOnce(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	create(r, newTopic("t", 20, nil))
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopics(brokertest.NewTopic("t", 20, nil))
 	name := "t"
 	topicID := describeTopic(r, "t").TopicID
 	findCoordinators(t, r)
@@ -88,9 +89,9 @@ func TestAThingIsDescribedOnce(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			once := encoded(ask[kmsg.Response](r, c.req(1)))
+			once := encoded(brokertest.Request[kmsg.Response](r, c.req(1)))
 			require.Greater(t, once, 20)
-			require.Equal(t, once, encoded(ask[kmsg.Response](r, c.req(1000))))
+			require.Equal(t, once, encoded(brokertest.Request[kmsg.Response](r, c.req(1000))))
 		})
 	}
 }
@@ -98,10 +99,10 @@ func TestAThingIsDescribedOnce(t *testing.T) {
 // Goal: what a request names twice is not changed, as in Kafka: nobody knows what was meant.
 func TestWhatIsNamedTwiceIsNotChanged(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	created := ask[*kmsg.CreateTopicsResponse](r, createTopics(5, newTopic("twice", 1, nil), newTopic("twice", 2, nil), newTopic("t", 1, nil), newTopic("__cluster_metadata", 1, nil)))
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	created := brokertest.Request[*kmsg.CreateTopicsResponse](r, brokertest.CreateTopicsRequest(5, brokertest.NewTopic("twice", 1, nil), brokertest.NewTopic("twice", 2, nil), brokertest.NewTopic("t", 1, nil), brokertest.NewTopic("__cluster_metadata", 1, nil)))
 	require.Len(t, created.Topics, 3)
 	require.Equal(t, kerr.InvalidRequest.Code, created.Topics[0].ErrorCode)
 	require.Zero(t, created.Topics[1].ErrorCode)
@@ -110,7 +111,7 @@ func TestWhatIsNamedTwiceIsNotChanged(t *testing.T) {
 	grow := kmsg.NewPtrCreatePartitionsRequest()
 	grow.TimeoutMillis = 30_000
 	grow.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 3}, {Topic: "t", Count: 4}}
-	grown := ask[*kmsg.CreatePartitionsResponse](r, grow)
+	grown := brokertest.Request[*kmsg.CreatePartitionsResponse](r, grow)
 	require.Len(t, grown.Topics, 1)
 	require.Equal(t, kerr.InvalidRequest.Code, grown.Topics[0].ErrorCode)
 	topic := describeTopic(r, "t")
@@ -120,7 +121,7 @@ func TestWhatIsNamedTwiceIsNotChanged(t *testing.T) {
 	list.Version = 5
 	latest := kmsg.ListOffsetsRequestTopicPartition{Timestamp: -1, CurrentLeaderEpoch: -1}
 	list.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{latest, latest}}}
-	listed := ask[*kmsg.ListOffsetsResponse](r, list).Topics[0].Partitions
+	listed := brokertest.Request[*kmsg.ListOffsetsResponse](r, list).Topics[0].Partitions
 	require.Len(t, listed, 1)
 	require.Equal(t, kerr.InvalidRequest.Code, listed[0].ErrorCode)
 
@@ -135,7 +136,7 @@ func TestWhatIsNamedTwiceIsNotChanged(t *testing.T) {
 		{{}},
 	} {
 		del.Topics = topics
-		deleted := ask[*kmsg.DeleteTopicsResponse](r, del)
+		deleted := brokertest.Request[*kmsg.DeleteTopicsResponse](r, del)
 		require.Len(t, deleted.Topics, 1)
 		require.Equal(t, kerr.InvalidRequest.Code, deleted.Topics[0].ErrorCode)
 	}
@@ -143,9 +144,9 @@ func TestWhatIsNamedTwiceIsNotChanged(t *testing.T) {
 }
 
 // describeTopic returns a topic as Metadata tells of it.
-func describeTopic(r *raw, name string) *kmsg.MetadataResponseTopic {
+func describeTopic(r *brokertest.Conn, name string) *kmsg.MetadataResponseTopic {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 12
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
-	return &ask[*kmsg.MetadataResponse](r, req).Topics[0]
+	return &brokertest.Request[*kmsg.MetadataResponse](r, req).Topics[0]
 }

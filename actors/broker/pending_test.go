@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/cluster/metafsm"
 	"chronik/internal/tier"
 	"chronik/wal/vfs"
@@ -40,15 +41,15 @@ func writeDurably(t *testing.T, fsys vfs.FS, dir, name string, v any) {
 func TestR20InterruptedRecoveryGoesOn(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	rng := rand.New(rand.NewPCG(20, 7))
 	disk := vfs.NewMem(20)
-	b := startOn(t, disk, eagerly)
-	cl := client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	_, err := createWithin(ctx, kadm.NewClient(cl), crashPartitions, 1, nil, crashTopic)
+	b := brokertest.Start(t, brokertest.OnFS(disk), eagerly)
+	cl := brokertest.Client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(cl), crashPartitions, 1, nil, crashTopic)
 	require.NoError(t, err)
-	known := &world{acked: make(map[spot]string), next: new(atomic.Int64)}
+	known := &world{acked: make(brokertest.Acked), next: new(atomic.Int64)}
 	for known.count() < 300 {
 		work, stop := context.WithTimeout(ctx, 20*time.Millisecond)
 		known.produce(work, cl, rng)
@@ -56,7 +57,7 @@ func TestR20InterruptedRecoveryGoesOn(t *testing.T) {
 		known.commit(work, cl)
 		stop()
 	}
-	closeBroker(t, b)
+	brokertest.Stop(t, b)
 	type pending struct {
 		Shard   uint64 `json:"shard"`
 		Replica uint64 `json:"replica"`
@@ -82,11 +83,11 @@ func TestR20InterruptedRecoveryGoesOn(t *testing.T) {
 			}
 		}
 	}()
-	b = startOn(t, disk, eagerly)
+	b = brokertest.Start(t, brokertest.OnFS(disk), eagerly)
 	close(done)
 	<-sampled
 	recovered(ctx, t, b, disk, known.know())
-	closeBroker(t, b)
+	brokertest.Stop(t, b)
 	rng.Shuffle(len(copies), func(i, k int) { copies[i], copies[k] = copies[k], copies[i] })
 	for i, c := range copies[:min(len(copies), 8)] {
 		if i%2 == 0 {
@@ -94,9 +95,9 @@ func TestR20InterruptedRecoveryGoesOn(t *testing.T) {
 		} else {
 			c.CrashTorn()
 		}
-		b := startOn(t, c, eagerly)
+		b := brokertest.Start(t, brokertest.OnFS(c), eagerly)
 		recovered(ctx, t, b, c, known.know())
-		closeBroker(t, b)
+		brokertest.Stop(t, b)
 	}
 }
 
@@ -104,13 +105,13 @@ func TestR20InterruptedRecoveryGoesOn(t *testing.T) {
 func recovered(ctx context.Context, t *testing.T, b *broker.Broker, disk vfs.FS, known *world) {
 	t.Helper()
 	known.check(ctx, t, b)
-	for _, s := range status(ctx, t, b).Shards {
+	for _, s := range brokertest.Status(ctx, t, b).Shards {
 		if s.Kind != "meta" {
 			require.Len(t, s.Replicas, 1)
 			require.EqualValues(t, 2, s.Replicas[0].Replica, "shard %d", s.ID)
 		}
 	}
-	cl := client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	cl := brokertest.Client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for p := range int32(crashPartitions) {
 		r := &kgo.Record{Topic: crashTopic, Partition: p, Value: []byte("after")}
 		require.NoError(t, cl.ProduceSync(ctx, r).FirstErr())

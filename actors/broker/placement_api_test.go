@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 )
 
@@ -55,7 +56,7 @@ func replicasAre(ctx context.Context, t *testing.T, cl *kgo.Client, topic string
 			got = append(got, p.Replicas)
 		}
 		require.Equal(t, want, got)
-	}, patience, 10*time.Millisecond)
+	}, tier.Timeout, 10*time.Millisecond)
 }
 
 // Goal: replicas are where a client asks for them, when it creates a topic and when
@@ -63,10 +64,10 @@ func replicasAre(ctx context.Context, t *testing.T, cl *kgo.Client, topic string
 func TestReplicasAreWhereTheyAreAskedFor(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrioWith(t, func(cfg *broker.Config) { cfg.MoveBytesPerSecond = 200 << 10 })
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) { cfg.MoveBytesPerSecond = 200 << 10 })
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl, err := newClient(c.seeds(), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	cl, err := brokertest.NewClient(c.Seeds(), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	require.NoError(t, err)
 	defer cl.Close()
@@ -79,11 +80,11 @@ func TestReplicasAreWhereTheyAreAskedFor(t *testing.T) {
 	require.NoError(t, createAt(ctx, t, cl, "whole", whole))
 	replicasAre(ctx, t, cl, "whole", whole)
 
-	acked := make(map[spot]string)
+	acked := make(brokertest.Acked)
 	for i := range 4 * 8 {
 		r := &kgo.Record{Topic: "t", Partition: int32(i % 4), Value: fmt.Appendf(nil, "%d-%0100000d", i, i)}
 		require.NoError(t, cl.ProduceSync(ctx, r).FirstErr())
-		acked[spot{r.Partition, r.Offset}] = string(r.Value)
+		acked[brokertest.PositionOf(r)] = string(r.Value)
 	}
 	require.NoError(t, reassignTo(ctx, t, cl, "t", 1, []int32{1}))
 	require.EventuallyWithT(t, func(t *assert.CollectT) { // 800 KB take 4 s
@@ -96,21 +97,21 @@ func TestReplicasAreWhereTheyAreAskedFor(t *testing.T) {
 		require.ElementsMatch(t, []int32{1, 3}, p.Replicas)
 		require.Equal(t, []int32{1}, p.AddingReplicas)
 		require.Equal(t, []int32{3}, p.RemovingReplicas)
-	}, patience, 10*time.Millisecond)
-	c.arrived(ctx)
+	}, tier.Timeout, 10*time.Millisecond)
+	c.AwaitMoves(ctx)
 	asked[1] = []int32{1}
 	replicasAre(ctx, t, cl, "t", asked)
-	readAll(ctx, t, c.seeds(), acked)
+	brokertest.ReadAll(ctx, t, c.Seeds(), acked)
 }
 
 // Goal: a topic that needs shards of its own can be validated, and nothing is made.
 func TestValidatedTopicsMakeNoShards(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl, err := newClient(c.seeds())
+	cl, err := brokertest.NewClient(c.Seeds())
 	require.NoError(t, err)
 	defer cl.Close()
 	a := kadm.NewClient(cl)

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/cluster/metafsm"
 	"chronik/protocol/adminapi"
 	"chronik/protocol/scram"
@@ -45,13 +46,13 @@ func adminAs(t *testing.T, b *broker.Broker, user, path string, in any) int {
 }
 
 // restart starts the node with a bundle's first user, and closes it first if it runs.
-func (l *locked) restart(change func(*broker.Config)) {
+func (l *saslNode) restart(change func(*broker.Config)) {
 	l.Helper()
 	if l.b != nil {
-		closeBroker(l.T, l.b)
+		brokertest.Stop(l.T, l.b)
 	}
-	l.b = startOn(l.T, l.mem, func(cfg *broker.Config) {
-		cfg.Listeners = []broker.Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:0"}, {Name: "SASL_PLAINTEXT", Addr: "127.0.0.1:0"}}
+	l.b = brokertest.Start(l.T, brokertest.OnFS(l.mem), func(cfg *broker.Config) {
+		brokertest.WithSASL(cfg)
 		cfg.FirstUser, cfg.FirstUserSeed = []metafsm.Credential{firstAdmin(l.T)}, "seed"
 		if change != nil {
 			change(cfg)
@@ -59,7 +60,7 @@ func (l *locked) restart(change func(*broker.Config)) {
 	})
 }
 
-func (l *locked) setPolicy(user string, c adminapi.PolicyOverrides) int {
+func (l *saslNode) setPolicy(user string, c adminapi.PolicyOverrides) int {
 	l.Helper()
 	return adminAs(l.T, l.b, user, "/api/v1/policy", adminapi.PolicyChange{PolicyOverrides: c})
 }
@@ -72,13 +73,13 @@ func requireDenied(t *testing.T, a *kadm.Client) {
 // Goal: an operator's changes apply to open connections and outlast outdated flags and another bundle.
 func TestPolicyChanges(t *testing.T) {
 	t.Parallel()
-	l, ctx := &locked{T: t, mem: vfs.NewMem(1)}, t.Context()
+	l, ctx := &saslNode{T: t, mem: vfs.NewMem(1)}, t.Context()
 	l.restart(nil)
 	l.makeAlice(l.as("admin"))
 	anonymous := l.as("")
 	require.NoError(t, makeTopic(ctx, anonymous, "migrating"))
 	require.Equal(t, http.StatusOK, l.setPolicy("admin", adminapi.PolicyOverrides{Enforce: new(true), AllowIfNoACL: new(true)}))
-	producer := client(t, l.b)
+	producer := brokertest.Client(t, l.b)
 	produce := func() error { return producer.ProduceSync(ctx, &kgo.Record{Topic: "migrating"}).FirstErr() }
 	require.NoError(t, produce())
 	require.Equal(t, http.StatusOK, l.setPolicy("admin", adminapi.PolicyOverrides{AllowIfNoACL: new(false)}))
@@ -97,7 +98,7 @@ func TestPolicyChanges(t *testing.T) {
 	requireDenied(t, l.as("admin"))
 	require.Equal(t, http.StatusOK, l.setPolicy("alice", adminapi.PolicyOverrides{Enforce: new(false)}))
 	require.NoError(t, makeTopic(ctx, l.as(""), "open"))
-	closeBroker(t, l.b)
+	brokertest.Stop(t, l.b)
 }
 
 // Goal: a deleted first user stays deleted, and disk access regains a super user exactly once,
@@ -105,9 +106,9 @@ func TestPolicyChanges(t *testing.T) {
 func TestRecoverSuperUser(t *testing.T) {
 	t.Parallel()
 	for _, level := range []uint32{3, 4} {
-		l, ctx := &locked{T: t, mem: vfs.NewMem(1)}, t.Context()
+		l, ctx := &saslNode{T: t, mem: vfs.NewMem(1)}, t.Context()
 		restart := func() { l.restart(func(cfg *broker.Config) { cfg.MaxLevel = level }) }
-		powerOff := func() { closeBroker(t, l.b); l.mem.Crash(); l.b = nil }
+		powerOff := func() { brokertest.Stop(t, l.b); l.mem.Crash(); l.b = nil }
 		deleteAdmin := func() {
 			res, err := l.as("").AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: "admin", Mechanism: kadm.ScramSha256}}, nil)
 			require.NoError(t, err)
@@ -128,7 +129,7 @@ func TestRecoverSuperUser(t *testing.T) {
 		restart()
 		require.NoError(t, makeTopic(ctx, l.as("admin"), "t"))
 		deleteAdmin()
-		closeBroker(t, l.b)
+		brokertest.Stop(t, l.b)
 	}
 }
 
@@ -137,17 +138,16 @@ func TestRecoverSuperUser(t *testing.T) {
 func TestNodeWithoutFlagsEnforcesThePolicy(t *testing.T) {
 	t.Parallel()
 	for _, level := range []uint32{3, 4} {
-		first := nodeConfig(t)
+		first := brokertest.Config(t, brokertest.Small)
 		first.MaxLevel, first.SuperUsers = level, []string{"User:admin"}
 		first.FirstUser = append(first.FirstUser, firstAdmin(t))
-		first.Listeners = []broker.Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:0"}, {Name: "SASL_PLAINTEXT", Addr: "127.0.0.1:0"}}
-		a, err := broker.Start(t.Context(), first)
-		require.NoError(t, err)
-		wiped, err := (&locked{T: t, b: a}).as("admin").AlterBrokerConfigsState(t.Context(), nil, a.NodeID())
+		brokertest.WithSASL(&first)
+		a := brokertest.StartConfig(t, first)
+		wiped, err := (&saslNode{T: t, b: a}).as("admin").AlterBrokerConfigsState(t.Context(), nil, a.NodeID())
 		require.NoError(t, err)
 		require.NoError(t, wiped[0].Err)
 
-		second := nodeConfig(t)
+		second := brokertest.Config(t, brokertest.Small)
 		second.MaxLevel, second.Join = level, []string{a.Addrs().Gossip}
 		for restart := range 2 {
 			second.OnAnswering = func(addrs broker.Addrs) {
@@ -159,14 +159,13 @@ func TestNodeWithoutFlagsEnforcesThePolicy(t *testing.T) {
 					}
 				}
 			}
-			b, err := broker.Start(t.Context(), second)
-			require.NoError(t, err)
-			users := ask[*kmsg.DescribeUserSCRAMCredentialsResponse](dial(t, b), kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
+			b := brokertest.StartConfig(t, second)
+			users := brokertest.Request[*kmsg.DescribeUserSCRAMCredentialsResponse](brokertest.Dial(t, b), kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
 			require.Equal(t, kerr.ClusterAuthorizationFailed.Code, users.ErrorCode)
 			require.Equal(t, http.StatusUnauthorized, adminAs(t, b, "", "/metrics", nil))
 			require.Equal(t, http.StatusOK, adminAs(t, b, "admin", "/api/v1/policy", nil))
-			closeBroker(t, b)
+			brokertest.Stop(t, b)
 		}
-		closeBroker(t, a)
+		brokertest.Stop(t, a)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
@@ -21,19 +22,19 @@ import (
 // sequence; one that is not may begin with any (KIP-360).
 func TestIdleProducersExpire(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), func(cfg *broker.Config) {
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) {
 		cfg.Logger = zerolog.Nop()
 		cfg.ProducerExpiration, cfg.ProducerExpiryInterval = time.Second, 10*time.Millisecond
 	})
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
 	produce := func(sequence int32) int16 {
 		bb := batch.NewBuilder(batch.Options{Producer: &batch.Producer{ID: 7, BaseSequence: sequence}})
 		require.NoError(t, bb.Append(time.Now().UnixMilli(), nil, []byte("v")))
 		built, err := bb.Build()
 		require.NoError(t, err)
-		return produceOne(r, "t", 0, slices.Clone(built)).ErrorCode
+		return r.Produce("t", 0, slices.Clone(built)).ErrorCode
 	}
 	require.Zero(t, produce(0))
 	for {

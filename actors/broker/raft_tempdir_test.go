@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/wal/vfs"
 )
 
@@ -21,20 +22,20 @@ func TestDiskErrorsWhileASnapshotRecordIsAbandoned(t *testing.T) {
 	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem(1))
 	var failed atomic.Int32
-	disk := grudging{grudging{fault, "finalDirExists", func() {}}, "MustRemoveTempDir", func() { failed.Add(1) }}
-	b := startOn(t, disk, func(c *broker.Config) {
+	disk := unreadableFS{unreadableFS{fault, "finalDirExists", func() {}}, "MustRemoveTempDir", func() { failed.Add(1) }}
+	b := brokertest.Start(t, brokertest.OnFS(disk), func(c *broker.Config) {
 		c.RetainLogBytes, c.CheckpointInterval, c.ShutdownTimeout = 1, 20*time.Millisecond, time.Second
 	})
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
-	eventually(t, func() bool {
-		require.Zero(t, produceOne(r, "t", 0, records("a")).ErrorCode)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
+	brokertest.Eventually(t, func() bool {
+		require.Zero(t, r.Produce("t", 0, brokertest.Batch("a")).ErrorCode)
 		return failed.Load() >= 4
 	})
 
 	fault.Inject(vfs.Rule{Ops: vfs.OpRemove, Path: "*.generating", Err: syscall.EIO})
-	cl := client(t, b)
-	eventually(t, func() bool {
+	cl := brokertest.Client(t, b)
+	brokertest.Eventually(t, func() bool {
 		cl.TryProduce(t.Context(), &kgo.Record{Topic: "t"}, nil)
 		return len(b.Fatal()) > 0
 	}, "a directory that cannot be removed ends the node")

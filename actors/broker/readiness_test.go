@@ -15,19 +15,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
+	"chronik/internal/tier"
 	"chronik/protocol/adminapi"
 )
 
-// slowSnapshotTrio returns three nodes with fixed names whose snapshots take seconds, and a topic
+// startWithSlowSnapshots returns three nodes with fixed names whose snapshots take seconds, and a topic
 // "t" with one partition.
-func slowSnapshotTrio(ctx context.Context, t *testing.T) *trio {
+func startWithSlowSnapshots(ctx context.Context, t *testing.T) *brokertest.Cluster {
 	t.Helper()
 	names := []string{"a", "b", "c"}
-	c := startTrioWith(t, func(cfg *broker.Config) {
+	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) {
 		cfg.Name, names = names[0], names[1:]
 		cfg.RetainLogBytes, cfg.SnapshotBytesPerSecond, cfg.CheckpointInterval = 32<<10, 256<<10, 200*time.Millisecond
 	})
-	_, err := createWithin(ctx, kadm.NewClient(client(t, c.b[0])), 1, 3, nil, "t")
+	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(brokertest.Client(t, c.Nodes[0])), 1, 3, nil, "t")
 	require.NoError(t, err)
 	return c
 }
@@ -35,7 +37,7 @@ func slowSnapshotTrio(ctx context.Context, t *testing.T) *trio {
 // produceMegabyte writes a megabyte to "t" in few Raft entries.
 func produceMegabyte(ctx context.Context, t *testing.T, b *broker.Broker) {
 	t.Helper()
-	cl := client(t, b)
+	cl := brokertest.Client(t, b)
 	for range 16 {
 		value := make([]byte, 64<<10)
 		rand.Read(value)
@@ -47,7 +49,7 @@ func produceMegabyte(ctx context.Context, t *testing.T, b *broker.Broker) {
 // voters, and that the node's replicas hold what was committed before.
 func requireFullMember(ctx context.Context, t *testing.T, b *broker.Broker, before *adminapi.Cluster) {
 	t.Helper()
-	now := status(ctx, t, b)
+	now := brokertest.Status(ctx, t, b)
 	require.Len(t, now.Nodes, 3)
 	for _, s := range now.Shards {
 		require.Len(t, s.Replicas, 3, "shard %d", s.ID)
@@ -70,33 +72,33 @@ func TestReadyWaitsForTheCatchUp(t *testing.T) {
 	for _, newDisk := range []bool{false, true} {
 		t.Run(map[bool]string{false: "behind", true: "new disk"}[newDisk], func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 			defer cancel()
-			c := slowSnapshotTrio(ctx, t)
-			for _, b := range c.b {
-				ready(t, b)
+			c := startWithSlowSnapshots(ctx, t)
+			for _, b := range c.Nodes {
+				brokertest.AwaitReady(t, b)
 			}
-			c.stop(2)
-			produceMegabyte(ctx, t, c.b[0])
-			eventually(t, func() bool { // the controller notices the absence, and checkpoints truncate the log
-				return slices.ContainsFunc(status(ctx, t, c.b[0]).Nodes, func(n adminapi.Node) bool { return n.Fenced })
+			c.Stop(2)
+			produceMegabyte(ctx, t, c.Nodes[0])
+			brokertest.Eventually(t, func() bool { // the controller notices the absence, and checkpoints truncate the log
+				return slices.ContainsFunc(brokertest.Status(ctx, t, c.Nodes[0]).Nodes, func(n adminapi.Node) bool { return n.Fenced })
 			})
-			before := status(ctx, t, c.b[0])
+			before := brokertest.Status(ctx, t, c.Nodes[0])
 			if newDisk {
-				c.cfgs[2].DataDir = t.TempDir()
+				c.Configs[2].DataDir = t.TempDir()
 			}
-			c.start(2)
-			code, body := page(t, c.b[2], "/serving")
+			c.Start(2)
+			code, body := brokertest.HTTP(t, c.Nodes[2], http.MethodGet, "/serving", nil)
 			require.Equal(t, http.StatusOK, code, body)
-			eventually(t, func() bool {
-				for _, b := range c.b[:2] {
-					code, body := page(t, b, "/ready")
+			brokertest.Eventually(t, func() bool {
+				for _, b := range c.Nodes[:2] {
+					code, body := brokertest.HTTP(t, b, http.MethodGet, "/ready", nil)
 					require.Equal(t, http.StatusOK, code, body)
 				}
-				code, _ := page(t, c.b[2], "/ready")
+				code, _ := brokertest.HTTP(t, c.Nodes[2], http.MethodGet, "/ready", nil)
 				return code == http.StatusOK
 			})
-			requireFullMember(ctx, t, c.b[2], before)
+			requireFullMember(ctx, t, c.Nodes[2], before)
 		})
 	}
 }
@@ -105,17 +107,17 @@ func TestReadyWaitsForTheCatchUp(t *testing.T) {
 // the metadata shard, joins; then all four restart at the same time.
 func TestFourthNodeAndWholeClusterBecomeReady(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	c := slowSnapshotTrio(ctx, t)
-	cfg := c.joiner()
+	c := startWithSlowSnapshots(ctx, t)
+	cfg := c.JoinConfig()
 	cfg.Name = "d"
-	c.cfgs, c.b = append(c.cfgs, cfg), append(c.b, nil)
-	c.start(3)
-	ready(t, c.b[3])
-	c.stopAll()
-	c.start(0, 1, 2, 3)
-	for _, b := range c.b {
-		ready(t, b)
+	c.Configs, c.Nodes = append(c.Configs, cfg), append(c.Nodes, nil)
+	c.Start(3)
+	brokertest.AwaitReady(t, c.Nodes[3])
+	c.StopAll()
+	c.Start(0, 1, 2, 3)
+	for _, b := range c.Nodes {
+		brokertest.AwaitReady(t, b)
 	}
 }

@@ -16,7 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/actors/chaos"
+	"chronik/internal/tier"
 	"chronik/protocol/adminapi"
 )
 
@@ -26,15 +28,15 @@ import (
 // at the controller is grown, configured and reassigned there.
 func TestNoRefusalIsOld(t *testing.T) {
 	t.Parallel()
-	c := startTrioWith(t, func(cfg *broker.Config) { cfg.Chaos = true })
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) { cfg.Chaos = true })
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	status, body := askAdmin(t, c.b[0], http.MethodGet, "/api/v1/cluster", nil)
+	status, body := brokertest.HTTP(t, c.Nodes[0], http.MethodGet, "/api/v1/cluster", nil)
 	require.Equal(t, http.StatusOK, status, body)
 	var cluster adminapi.Cluster
 	require.NoError(t, json.Unmarshal([]byte(body), &cluster))
-	first, late := c.b[0], c.b[1]
-	for _, b := range c.b {
+	first, late := c.Nodes[0], c.Nodes[1]
+	for _, b := range c.Nodes {
 		if b.NodeID() == cluster.Controller {
 			first = b
 		} else {
@@ -42,7 +44,7 @@ func TestNoRefusalIsOld(t *testing.T) {
 		}
 	}
 	ask := func(b *broker.Broker, req kmsg.Request) kmsg.Response {
-		resp, err := client(t, b).SeedBrokers()[0].Request(ctx, req)
+		resp, err := brokertest.Client(t, b).SeedBrokers()[0].Request(ctx, req)
 		require.NoError(t, err)
 		return resp
 	}
@@ -53,7 +55,7 @@ func TestNoRefusalIsOld(t *testing.T) {
 		req.Topics, req.TimeoutMillis = append(req.Topics, topic), 30_000
 		return kerr.ErrorForCode(ask(b, req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
 	}
-	inject(t, late, chaos.Request{Target: "link", Fault: chaos.Delay, Delay: chaos.Duration(200 * time.Millisecond), Direction: "in", For: chaos.Duration(10 * time.Minute)})
+	brokertest.InjectFault(t, late, chaos.Request{Target: "link", Fault: chaos.Delay, Delay: chaos.Duration(200 * time.Millisecond), Direction: "in", For: chaos.Duration(10 * time.Minute)})
 	for i := range 3 {
 		name := fmt.Sprintf("again-%d", i)
 		require.NoError(t, create(first, name))
@@ -87,7 +89,7 @@ func TestNoRefusalIsOld(t *testing.T) {
 		alter(late, kmsg.IncrementalAlterConfigOpSet, "delete")
 		alter(first, kmsg.IncrementalAlterConfigOpSet, "compact")
 		alter(late, kmsg.IncrementalAlterConfigOpAppend, "delete")
-		require.Equal(t, map[string]string{"cleanup.policy": "compact,delete"}, overridesOf(ctx, t, kadm.NewClient(client(t, late)), other))
+		require.Equal(t, map[string]string{"cleanup.policy": "compact,delete"}, brokertest.TopicOverrides(ctx, t, kadm.NewClient(brokertest.Client(t, late)), other))
 
 		other = name + "-reassigned"
 		require.NoError(t, create(first, other))

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 )
 
@@ -21,52 +22,50 @@ import (
 func TestOneOfTwoNodesGoesOnAlone(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	c := &trio{t: t, cfgs: []broker.Config{nodeConfig(t), nodeConfig(t)}, b: make([]*broker.Broker, 2)}
-	c.cfgs[0].GossipAddr = freePort(t)
-	c.cfgs[1].Join = []string{c.cfgs[0].GossipAddr}
-	t.Cleanup(c.stopAll)
-	acked := make(map[spot]string)
+	c := brokertest.NewCluster(t, brokertest.Config(t, brokertest.Small), brokertest.Config(t, brokertest.Small))
+	c.Configs[0].GossipAddr = brokertest.FreeAddr(t)
+	c.Configs[1].Join = []string{c.Configs[0].GossipAddr}
+	acked := make(brokertest.Acked)
 	produce := func(i int) {
 		t.Helper()
-		cl := client(t, c.b[i], kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+		cl := brokertest.Client(t, c.Nodes[i], kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 		defer cl.Close()
 		for range 20 {
 			r := &kgo.Record{Topic: "t", Value: fmt.Appendf(nil, "v%d", len(acked))}
 			require.NoError(t, cl.ProduceSync(ctx, r).FirstErr())
-			acked[spot{r.Partition, r.Offset}] = string(r.Value)
+			acked[brokertest.PositionOf(r)] = string(r.Value)
 		}
 	}
-	bothVote := func() { t.Helper(); bothVote(ctx, t, c.b[0]) }
-	c.start(0)
-	_, err := createWithin(ctx, kadm.NewClient(client(t, c.b[0])), 3, -1, nil, "t")
+	bothVote := func() { t.Helper(); bothVote(ctx, t, c.Nodes[0]) }
+	c.Start(0)
+	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(brokertest.Client(t, c.Nodes[0])), 3, -1, nil, "t")
 	require.NoError(t, err)
 	produce(0)
-	c.start(1)
+	c.Start(1)
 	bothVote()
-	c.stop(1)
+	c.Stop(1)
 	produce(0)
-	c.stop(0)
-	c.start(0)
+	c.Restart(0)
 	produce(0)
-	c.start(1)
+	c.Start(1)
 	bothVote()
-	c.stop(0)
+	c.Stop(0)
 	produce(1)
-	readAll(ctx, t, c.seeds(), acked)
-	c.start(0)
+	brokertest.ReadAll(ctx, t, c.Seeds(), acked)
+	c.Start(0)
 	bothVote()
-	readAll(ctx, t, kgo.SeedBrokers(c.b[0].Addrs().Kafka), acked)
-	eventually(t, func() bool {
-		return !strings.Contains(fmt.Sprint(status(ctx, t, c.b[0]).Problems), "uneven")
+	brokertest.ReadAll(ctx, t, kgo.SeedBrokers(c.Nodes[0].Addrs().Kafka), acked)
+	brokertest.Eventually(t, func() bool {
+		return !strings.Contains(fmt.Sprint(brokertest.Status(ctx, t, c.Nodes[0]).Problems), "uneven")
 	})
 }
 
 func bothVote(ctx context.Context, t *testing.T, b *broker.Broker) {
 	t.Helper()
-	eventually(t, func() bool {
-		for _, s := range status(ctx, t, b).Shards {
+	brokertest.Eventually(t, func() bool {
+		for _, s := range brokertest.Status(ctx, t, b).Shards {
 			if len(s.Replicas) != 2 || s.Replicas[0].Role != "voter" || s.Replicas[1].Role != "voter" {
 				return false
 			}
@@ -80,39 +79,38 @@ func bothVote(ctx context.Context, t *testing.T, b *broker.Broker) {
 func TestReturningNodeIsSentWhatItMissed(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	c := &trio{t: t, cfgs: []broker.Config{nodeConfig(t), nodeConfig(t)}, b: make([]*broker.Broker, 2)}
-	for i := range c.cfgs {
-		c.cfgs[i].RetainLogBytes, c.cfgs[i].CheckpointInterval = 64<<10, 100*time.Millisecond
+	c := brokertest.NewCluster(t, brokertest.Config(t, brokertest.Small), brokertest.Config(t, brokertest.Small))
+	for i := range c.Configs {
+		c.Configs[i].RetainLogBytes, c.Configs[i].CheckpointInterval = 64<<10, 100*time.Millisecond
 	}
-	c.cfgs[0].GossipAddr = freePort(t)
-	c.cfgs[1].Join = []string{c.cfgs[0].GossipAddr}
-	t.Cleanup(c.stopAll)
-	c.start(0)
-	_, err := createWithin(ctx, kadm.NewClient(client(t, c.b[0])), 3, -1, nil, "t")
+	c.Configs[0].GossipAddr = brokertest.FreeAddr(t)
+	c.Configs[1].Join = []string{c.Configs[0].GossipAddr}
+	c.Start(0)
+	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(brokertest.Client(t, c.Nodes[0])), 3, -1, nil, "t")
 	require.NoError(t, err)
-	c.start(1)
-	bothVote(ctx, t, c.b[0])
-	acked := make(map[spot]string)
+	c.Start(1)
+	bothVote(ctx, t, c.Nodes[0])
+	acked := make(brokertest.Acked)
 	produce := func(count, size int) {
 		t.Helper()
-		cl := client(t, c.b[0], kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		cl := brokertest.Client(t, c.Nodes[0], kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		defer cl.Close()
 		for range count {
 			r := &kgo.Record{Topic: "t", Value: fmt.Appendf(make([]byte, size), "v%d", len(acked))}
 			require.NoError(t, cl.ProduceSync(ctx, r).FirstErr())
-			acked[spot{r.Partition, r.Offset}] = string(r.Value)
+			acked[brokertest.PositionOf(r)] = string(r.Value)
 		}
 	}
 	const all = 24 << 20
 	produce(48, all/48)
-	c.stop(1)
+	c.Stop(1)
 	produce(30, 10)
-	c.start(1)
-	bothVote(ctx, t, c.b[0])
-	require.Positive(t, metric(t, c.b[1], `chronik_raft_snapshots_received_total{result="ok"}`))
-	require.Less(t, metric(t, c.b[1], "chronik_raft_snapshot_received_bytes_total"), float64(all)/8)
-	c.stop(0)
-	readAll(ctx, t, kgo.SeedBrokers(c.b[1].Addrs().Kafka), acked)
+	c.Start(1)
+	bothVote(ctx, t, c.Nodes[0])
+	require.Positive(t, brokertest.Metric(t, c.Nodes[1], `chronik_raft_snapshots_received_total{result="ok"}`))
+	require.Less(t, brokertest.Metric(t, c.Nodes[1], "chronik_raft_snapshot_received_bytes_total"), float64(all)/8)
+	c.Stop(0)
+	brokertest.ReadAll(ctx, t, kgo.SeedBrokers(c.Nodes[1].Addrs().Kafka), acked)
 }

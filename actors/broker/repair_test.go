@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"os"
@@ -23,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/cluster/shardfsm"
 	"chronik/internal/tier"
 	"chronik/protocol/adminapi"
@@ -49,76 +49,21 @@ func segmentsOf(t *testing.T, dir string) []string {
 	return found
 }
 
-// flip changes a bit in the middle of a file.
-func flip(t *testing.T, path string) {
-	t.Helper()
-	b, err := os.ReadFile(path)
-	require.NoError(t, err)
-	b[len(b)/2] ^= 4
-	require.NoError(t, os.WriteFile(path, b, 0o600))
-}
-
 // fillTopic writes records that end up in segments, and returns them.
-func fillTopic(ctx context.Context, t *testing.T, c *trio, factor int16) map[spot]string {
+func fillTopic(ctx context.Context, t *testing.T, c *brokertest.Cluster, factor int16) brokertest.Acked {
 	t.Helper()
-	cl, err := newClient(c.seeds(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl, err := brokertest.NewClient(c.Seeds(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	require.NoError(t, err)
 	defer cl.Close()
-	_, err = createWithin(ctx, kadm.NewClient(cl), 1, factor, nil, "t")
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 1, factor, nil, "t")
 	require.NoError(t, err)
-	acked := make(map[spot]string)
+	acked := make(brokertest.Acked)
 	for i := range 60 {
 		r := &kgo.Record{Topic: "t", Value: fmt.Appendf(nil, "%d-%s", i, strings.Repeat("v", 10_000))}
 		require.NoError(t, cl.ProduceSync(ctx, r).FirstErr())
-		acked[spot{r.Partition, r.Offset}] = string(r.Value)
+		acked[brokertest.PositionOf(r)] = string(r.Value)
 	}
 	return acked
-}
-
-// get returns the body of an admin endpoint that answers 200.
-func get(t *testing.T, b *broker.Broker, path string) string {
-	t.Helper()
-	status, body := page(t, b, path)
-	require.Equal(t, http.StatusOK, status, "%s", body)
-	return body
-}
-
-// ready returns what a node says once it is ready, which it is not while a shard
-// is between leaders.
-func ready(t *testing.T, b *broker.Broker) (body string) {
-	t.Helper()
-	eventually(t, func() bool {
-		var status int
-		status, body = page(t, b, "/ready")
-		return status == http.StatusOK
-	})
-	return body
-}
-
-// page returns what an admin endpoint answers.
-func page(t *testing.T, b *broker.Broker, path string) (status int, body string) {
-	t.Helper()
-	resp, err := http.Get("http://" + b.Addrs().Admin + path)
-	require.NoError(t, err)
-	defer resp.Body.Close()
-	raw, err := io.ReadAll(resp.Body)
-	require.NoError(t, err)
-	return resp.StatusCode, string(raw)
-}
-
-func metric(t *testing.T, b *broker.Broker, name string) float64 {
-	t.Helper()
-	text := get(t, b, "/metrics")
-	for line := range strings.SplitSeq(text, "\n") {
-		if rest, ok := strings.CutPrefix(line, name+" "); ok {
-			var v float64
-			_, err := fmt.Sscan(rest, &v)
-			require.NoError(t, err)
-			return v
-		}
-	}
-	t.Fatalf("no metric %s", name)
-	return 0
 }
 
 // Goal: a replica whose files are damaged is rebuilt from its peers by itself,
@@ -128,27 +73,27 @@ func metric(t *testing.T, b *broker.Broker, name string) float64 {
 func TestDamagedReplicaIsRebuiltFromItsPeers(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrioWith(t, func(cfg *broker.Config) {
+	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) {
 		cfg.SegmentBytes, cfg.ScrubInterval = 128<<10, 200*time.Millisecond
 		cfg.CheckpointInterval = 300 * time.Millisecond
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	acked := fillTopic(ctx, t, c, 3)
 	for i := range 2 {
-		c.stop(i)
-		segs := segmentsOf(t, c.cfgs[i].DataDir)
+		c.Stop(i)
+		segs := segmentsOf(t, c.Configs[i].DataDir)
 		require.GreaterOrEqual(t, len(segs), 3)
-		flip(t, segs[0])
+		brokertest.CorruptFile(t, segs[0])
 		require.NoError(t, os.Remove(segs[1]))
-		c.start(i)
-		eventually(t, func() bool { return metric(t, c.b[i], "chronik_storage_repair_partitions_total") > 0 }, "node %d", i)
-		require.Zero(t, metric(t, c.b[i], "chronik_storage_damaged_partitions"))
-		require.NotContains(t, ready(t, c.b[i]), "degraded")
-		require.Positive(t, metric(t, c.b[i], "chronik_storage_scrub_read_bytes_total"))
+		c.Start(i)
+		brokertest.Eventually(t, func() bool { return brokertest.Metric(t, c.Nodes[i], "chronik_storage_repair_partitions_total") > 0 }, "node %d", i)
+		require.Zero(t, brokertest.Metric(t, c.Nodes[i], "chronik_storage_damaged_partitions"))
+		require.NotContains(t, brokertest.AwaitReady(t, c.Nodes[i]), "degraded")
+		require.Positive(t, brokertest.Metric(t, c.Nodes[i], "chronik_storage_scrub_read_bytes_total"))
 	}
-	c.stop(2) // one of the two serves what was rebuilt
-	readAll(ctx, t, c.seeds(), acked)
+	c.Stop(2) // one of the two serves what was rebuilt
+	brokertest.ReadAll(ctx, t, c.Seeds(), acked)
 }
 
 // Goal: a damaged partition that no other node has stays offline and says so
@@ -158,43 +103,43 @@ func TestDamagedReplicaIsRebuiltFromItsPeers(t *testing.T) {
 func TestDamageWithoutASoundReplicaStaysOffline(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrioWith(t, func(cfg *broker.Config) {
+	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) {
 		cfg.SegmentBytes, cfg.ScrubInterval = 128<<10, 200*time.Millisecond
 		cfg.CheckpointInterval = 300 * time.Millisecond
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	fillTopic(ctx, t, c, 3)
-	c.stopAll()
+	c.StopAll()
 	for i := range 3 {
-		flip(t, segmentsOf(t, c.cfgs[i].DataDir)[0])
+		brokertest.CorruptFile(t, segmentsOf(t, c.Configs[i].DataDir)[0])
 	}
-	c.start(0, 1, 2)
+	c.Start(0, 1, 2)
 	for i := range 3 {
-		eventually(t, func() bool {
-			return metric(t, c.b[i], "chronik_storage_damaged_partitions") == 1 && metric(t, c.b[i], "chronik_storage_repair_failures_total") > 0
+		brokertest.Eventually(t, func() bool {
+			return brokertest.Metric(t, c.Nodes[i], "chronik_storage_damaged_partitions") == 1 && brokertest.Metric(t, c.Nodes[i], "chronik_storage_repair_failures_total") > 0
 		}, "node %d", i)
-		require.Contains(t, ready(t, c.b[i]), "partition t-0: partlog:")
+		require.Contains(t, brokertest.AwaitReady(t, c.Nodes[i]), "partition t-0: partlog:")
 	}
-	eventually(t, func() bool {
-		return strings.Contains(get(t, c.b[0], "/api/v1/cluster"), "as are others on all other nodes")
+	brokertest.Eventually(t, func() bool {
+		return strings.Contains(brokertest.Get(t, c.Nodes[0], "/api/v1/cluster"), "as are others on all other nodes")
 	})
-	cl, err := newClient(c.seeds())
+	cl, err := brokertest.NewClient(c.Seeds())
 	require.NoError(t, err)
 	defer cl.Close()
-	hasty, err := newClient(c.seeds(), kgo.RecordRetries(1), kgo.RetryTimeout(5*time.Second))
+	hasty, err := brokertest.NewClient(c.Seeds(), kgo.RecordRetries(1), kgo.RetryTimeout(5*time.Second))
 	require.NoError(t, err)
 	defer hasty.Close()
-	eventually(t, func() bool {
-		p := metadataOf(ctx, t, cl, c.b[0].NodeID(), "t")[0]
+	brokertest.Eventually(t, func() bool {
+		p := brokertest.PartitionsAt(ctx, t, cl, c.Nodes[0].NodeID(), "t")[0]
 		return len(p.OfflineReplicas) == 3 && len(p.ISR) == 0
 	})
-	eventually(t, func() bool { // another leader may have been elected
+	brokertest.Eventually(t, func() bool { // another leader may have been elected
 		err := hasty.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr()
 		require.Error(t, err)
 		return errors.Is(err, kerr.KafkaStorageError)
 	})
-	_, err = createWithin(ctx, kadm.NewClient(cl), 1, 3, nil, "u")
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 1, 3, nil, "u")
 	require.NoError(t, err)
 	require.NoError(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "u", Value: []byte("x")}).FirstErr())
 }
@@ -249,67 +194,56 @@ func hasEpochs(m *shardfsm.Machine) bool {
 func TestR5DivergedReplicaGoesOffline(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrioWith(t, func(cfg *broker.Config) { cfg.DigestInterval = 50 * time.Millisecond })
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) { cfg.DigestInterval = 50 * time.Millisecond })
+	ctx, cancel := context.WithTimeout(t.Context(), 2*tier.Timeout)
 	defer cancel()
 	fillTopic(ctx, t, c, 3)
-	leader := leaderOf(ctx, t, c)
-	c.stop(leader)
-	plantDivergence(t, c.cfgs[leader].DataDir)
-	c.start(leader)
+	leader := c.Leader(ctx)
+	c.Stop(leader)
+	plantDivergence(t, c.Configs[leader].DataDir)
+	c.Start(leader)
 	produce := func(cl *kgo.Client) {
 		t.Helper()
 		require.NoError(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr())
 	}
 	offline := func() {
 		t.Helper()
-		cl, err := newClient(c.seeds())
+		cl, err := brokertest.NewClient(c.Seeds())
 		require.NoError(t, err)
 		defer cl.Close()
 		// Digests are kept every 64 entries, and each record here is one.
-		eventually(t, func() bool {
+		brokertest.Eventually(t, func() bool {
 			produce(cl)
-			return metric(t, c.b[leader], "chronik_storage_diverged_replicas") == 1
+			return brokertest.Metric(t, c.Nodes[leader], "chronik_storage_diverged_replicas") == 1
 		})
-		require.Contains(t, ready(t, c.b[leader]), "has another state than a majority of the others")
-		for i, b := range c.b {
-			eventually(t, func() bool {
-				p := metadataOf(ctx, t, cl, b.NodeID(), "t")[0]
-				return strings.Contains(get(t, b, "/api/v1/cluster"), "has another state than the others and serves nothing") &&
-					slices.Contains(p.OfflineReplicas, c.b[leader].NodeID()) && p.Leader != c.b[leader].NodeID()
+		require.Contains(t, brokertest.AwaitReady(t, c.Nodes[leader]), "has another state than a majority of the others")
+		for i, b := range c.Nodes {
+			brokertest.Eventually(t, func() bool {
+				p := brokertest.PartitionsAt(ctx, t, cl, b.NodeID(), "t")[0]
+				return strings.Contains(brokertest.Get(t, b, "/api/v1/cluster"), "has another state than the others and serves nothing") &&
+					slices.Contains(p.OfflineReplicas, c.Nodes[leader].NodeID()) && p.Leader != c.Nodes[leader].NodeID()
 			}, "node %d", i)
-			require.Equal(t, i == leader, metric(t, b, "chronik_storage_diverged_replicas") == 1)
-			eventually(t, func() bool { return metric(t, b, "chronik_storage_divided_shards") == 0 })
+			require.Equal(t, i == leader, brokertest.Metric(t, b, "chronik_storage_diverged_replicas") == 1)
+			brokertest.Eventually(t, func() bool { return brokertest.Metric(t, b, "chronik_storage_divided_shards") == 0 })
 		}
 		produce(cl)
 	}
 	// It leads again: too little has been applied since its start to compare.
-	image := status(ctx, t, c.b[leader])
+	image := brokertest.Status(ctx, t, c.Nodes[leader])
 	shard := image.Shards[slices.IndexFunc(image.Shards, func(s adminapi.Shard) bool { return s.Kind == "data" && s.Partitions > 0 })].ID
-	pursue(ctx, t, c.b[leader], adminapi.Change{Action: adminapi.ActionTransfer, Shard: shard, Node: fmt.Sprint(c.b[leader].NodeID())})
-	require.Equal(t, leader, leaderOf(ctx, t, c))
+	brokertest.ApplyChange(ctx, t, c.Nodes[leader], adminapi.Change{Action: adminapi.ActionTransfer, Shard: shard, Node: fmt.Sprint(c.Nodes[leader].NodeID())})
+	require.Equal(t, leader, c.Leader(ctx))
 	offline()
-	c.stop(leader)
-	c.start(leader)
+	c.Restart(leader)
 	offline()
-	require.Contains(t, refused(ctx, t, c.b[leader], adminapi.Change{Action: adminapi.ActionTransfer, Shard: shard, Node: fmt.Sprint(c.b[leader].NodeID())}),
+	require.Contains(t, brokertest.RejectedChange(ctx, t, c.Nodes[leader], adminapi.Change{Action: adminapi.ActionTransfer, Shard: shard, Node: fmt.Sprint(c.Nodes[leader].NodeID())}),
 		"must not lead")
-}
-
-// leaderOf returns the place of the node that leads the topic's only partition.
-func leaderOf(ctx context.Context, t *testing.T, c *trio) int {
-	t.Helper()
-	cl, err := newClient(c.seeds())
-	require.NoError(t, err)
-	defer cl.Close()
-	i, _ := c.byNode(c.settled(ctx, cl, "t").Partitions[0].Leader)
-	return i
 }
 
 func compareAt(t *testing.T, b *broker.Broker, query string) adminapi.Comparison {
 	t.Helper()
 	var c adminapi.Comparison
-	require.NoError(t, json.Unmarshal([]byte(get(t, b, "/api/v1/compare?"+query)), &c))
+	require.NoError(t, json.Unmarshal([]byte(brokertest.Get(t, b, "/api/v1/compare?"+query)), &c))
 	return c
 }
 
@@ -319,40 +253,40 @@ func compareAt(t *testing.T, b *broker.Broker, query string) adminapi.Comparison
 func TestReplicasAreCompared(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrioWith(t, func(cfg *broker.Config) {
+	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) {
 		cfg.SegmentBytes, cfg.ScrubInterval, cfg.CheckpointInterval = 128<<10, -1, 200*time.Millisecond
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	fillTopic(ctx, t, c, 3)
-	for _, b := range c.b {
-		eventually(t, func() bool {
+	for _, b := range c.Nodes {
+		brokertest.Eventually(t, func() bool {
 			got := compareAt(t, b, "topic=t&partition=0")
 			require.Empty(t, got.Differences)
 			require.True(t, got.Done)
 			return got.End == 60 && len(got.Replicas) == 3
 		})
 	}
-	require.JSONEq(t, `[{"name":"t","partitions":1}]`, get(t, c.b[0], "/api/v1/topics"))
-	part := compareAt(t, c.b[0], "topic=t&partition=0&from=10&to=20")
+	require.JSONEq(t, `[{"name":"t","partitions":1}]`, brokertest.Get(t, c.Nodes[0], "/api/v1/topics"))
+	part := compareAt(t, c.Nodes[0], "topic=t&partition=0&from=10&to=20")
 	require.Equal(t, []int64{10, 20, 20}, []int64{part.From, part.To, part.End})
 
-	c.stop(2) // its newest records go to files
-	segs := segmentsOf(t, c.cfgs[2].DataDir)
-	flip(t, segs[1])
-	c.start(2)
-	got := compareAt(t, c.b[0], "topic=t&partition=0")
+	c.Stop(2) // its newest records go to files
+	segs := segmentsOf(t, c.Configs[2].DataDir)
+	brokertest.CorruptFile(t, segs[1])
+	c.Start(2)
+	got := compareAt(t, c.Nodes[0], "topic=t&partition=0")
 	require.Len(t, got.Differences, 1, "%+v", got)
-	require.Equal(t, []int32{c.b[2].NodeID()}, got.Differences[0].Nodes)
+	require.Equal(t, []int32{c.Nodes[2].NodeID()}, got.Differences[0].Nodes)
 	require.Contains(t, got.Differences[0].Problems[0], "is corrupt at byte")
-	eventually(t, func() bool { // reading has found the damage, which is mended
-		return len(compareAt(t, c.b[1], "topic=t&partition=0").Differences) == 0
+	brokertest.Eventually(t, func() bool { // reading has found the damage, which is mended
+		return len(compareAt(t, c.Nodes[1], "topic=t&partition=0").Differences) == 0
 	})
-	resp, err := http.Get("http://" + c.b[0].Addrs().Admin + "/api/v1/compare?topic=u&partition=0")
+	resp, err := http.Get("http://" + c.Nodes[0].Addrs().Admin + "/api/v1/compare?topic=u&partition=0")
 	require.NoError(t, err)
 	resp.Body.Close()
 	require.Equal(t, http.StatusConflict, resp.StatusCode)
-	c.stop(1)
-	got = compareAt(t, c.b[0], "topic=t&partition=0")
+	c.Stop(1)
+	got = compareAt(t, c.Nodes[0], "topic=t&partition=0")
 	require.NotEmpty(t, got.Replicas[slices.IndexFunc(got.Replicas, func(r adminapi.ComparedReplica) bool { return r.End == nil })].Error)
 }

@@ -6,12 +6,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
@@ -20,22 +20,19 @@ import (
 // newest records stay readable.
 func TestRetentionBytesMovesLogStart(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	b, err := broker.Start(ctx, broker.Config{
-		DataDir: t.TempDir(), KafkaAddr: "127.0.0.1:0", AdminAddr: "127.0.0.1:0", RaftAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0", Logger: zerolog.Nop(),
-		RetentionInterval: 50 * time.Millisecond, CheckpointBytes: 1 << 20,
+	b := brokertest.Start(t, func(cfg *broker.Config) {
+		cfg.RetentionInterval, cfg.CheckpointBytes = 50*time.Millisecond, 1<<20
 	})
-	require.NoError(t, err)
-	defer func() { require.NoError(t, b.Close(context.Background())) }()
-	c := client(t, b, kgo.DefaultProduceTopic("logs"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	c := brokertest.Client(t, b, kgo.DefaultProduceTopic("logs"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	a := kadm.NewClient(c)
 	bytes, segment := "2000000", "1048576"
-	_, err = createWithin(ctx, a, 1, 1, map[string]*string{"retention.bytes": &bytes, "segment.bytes": &segment}, "logs")
+	_, err := brokertest.CreateTopic(ctx, a, 1, 1, map[string]*string{"retention.bytes": &bytes, "segment.bytes": &segment}, "logs")
 	require.NoError(t, err)
 	// The last value of a key has no age, however small the topic should be.
 	compact := "compact"
-	_, err = createWithin(ctx, a, 1, 1, map[string]*string{"cleanup.policy": &compact, "retention.bytes": &bytes, "segment.bytes": &segment}, "latest")
+	_, err = brokertest.CreateTopic(ctx, a, 1, 1, map[string]*string{"cleanup.policy": &compact, "retention.bytes": &bytes, "segment.bytes": &segment}, "latest")
 	require.NoError(t, err)
 	value := make([]byte, 10_000)
 	for i := range 400 {
@@ -53,7 +50,7 @@ func TestRetentionBytesMovesLogStart(t *testing.T) {
 		o, _ := offsets.Lookup("logs", 0)
 		start = o.Offset
 	}
-	r := client(t, b, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"logs": {0: kgo.NewOffset().At(start)}}))
+	r := brokertest.Client(t, b, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"logs": {0: kgo.NewOffset().At(start)}}))
 	fs := r.PollFetches(ctx)
 	require.NoError(t, fs.Err())
 	require.GreaterOrEqual(t, fs.Records()[0].Offset, start) // retention goes on meanwhile
@@ -68,18 +65,15 @@ func TestRetentionBytesMovesLogStart(t *testing.T) {
 func TestSegmentMsLetsRetentionReachOldRecords(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	b, err := broker.Start(ctx, broker.Config{
-		DataDir: "/data", FS: vfs.NewMem(1), KafkaAddr: "127.0.0.1:0", AdminAddr: "127.0.0.1:0", RaftAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0", Logger: zerolog.Nop(),
-		RetentionInterval: 10 * time.Millisecond, CheckpointInterval: 10 * time.Millisecond,
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) {
+		cfg.RetentionInterval, cfg.CheckpointInterval = 10*time.Millisecond, 10*time.Millisecond
 	})
-	require.NoError(t, err)
-	defer func() { require.NoError(t, b.Close(context.Background())) }()
-	c := client(t, b, kgo.DefaultProduceTopic("logs"))
+	c := brokertest.Client(t, b, kgo.DefaultProduceTopic("logs"))
 	a := kadm.NewClient(c)
 	age, segment := "600000", "60000"
-	_, err = createWithin(ctx, a, 1, 1, map[string]*string{"retention.ms": &age, "segment.ms": &segment}, "logs")
+	_, err := brokertest.CreateTopic(ctx, a, 1, 1, map[string]*string{"retention.ms": &age, "segment.ms": &segment}, "logs")
 	require.NoError(t, err)
 	now := time.Now()
 	for _, at := range []time.Time{now.Add(-time.Hour), now.Add(-time.Hour), now, now} {

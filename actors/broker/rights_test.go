@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/actors/serve/handlers"
 	"chronik/cluster/authz"
 	"chronik/internal/tier"
@@ -27,21 +28,21 @@ import (
 	"chronik/wal/vfs"
 )
 
-// guarded is a node with ACLs. Who does not log in is ANONYMOUS, who may do nothing at first.
-type guarded struct {
+// aclNode is a node with ACLs. Who does not log in is ANONYMOUS, who may do nothing at first.
+type aclNode struct {
 	t     *testing.T
 	b     *broker.Broker
 	admin *kgo.Client // the super user's
-	anon  *raw
+	anon  *brokertest.Conn
 }
 
-func startGuarded(t *testing.T, changes ...func(*broker.Config)) *guarded {
+func startACLNode(t *testing.T, changes ...func(*broker.Config)) *aclNode {
 	t.Helper()
 	mem := vfs.NewMem(1)
 	var super []string
 	start := func() *broker.Broker {
-		return startOn(t, mem, func(cfg *broker.Config) {
-			cfg.Listeners = []broker.Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:0"}, {Name: "SASL_PLAINTEXT", Addr: "127.0.0.1:0"}}
+		return brokertest.Start(t, brokertest.OnFS(mem), func(cfg *broker.Config) {
+			brokertest.WithSASL(cfg)
 			cfg.SuperUsers, cfg.GroupRebalanceDelay = super, -1
 			for _, change := range changes {
 				change(cfg)
@@ -49,24 +50,24 @@ func startGuarded(t *testing.T, changes ...func(*broker.Config)) *guarded {
 		})
 	}
 	b := start()
-	res, err := kadm.NewClient(client(t, b)).AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: "admin", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "p"}})
+	res, err := kadm.NewClient(brokertest.Client(t, b)).AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: "admin", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "p"}})
 	require.NoError(t, err)
 	require.NoError(t, res["admin"].Err)
-	closeBroker(t, b)
+	brokertest.Stop(t, b)
 	super = []string{"User:admin"}
 	b = start()
-	admin, err := newClient(kgo.SeedBrokers(b.Addrs().Listeners[1].Addr), kgo.SASL(plain.Auth{User: "admin", Pass: "p"}.AsMechanism()))
+	admin, err := brokertest.NewClient(kgo.SeedBrokers(b.Addrs().Listeners[1].Addr), kgo.SASL(plain.Auth{User: "admin", Pass: "p"}.AsMechanism()))
 	require.NoError(t, err)
-	t.Cleanup(func() { admin.Close(); closeBroker(t, b) })
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Cleanup(func() { admin.Close(); brokertest.Stop(t, b) })
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	_, err = kadm.NewClient(admin).FetchOffsets(ctx, "name-a") // once it is answered there are coordinators
 	require.NoError(t, err)
-	return &guarded{t, b, admin, dial(t, b)}
+	return &aclNode{t, b, admin, brokertest.Dial(t, b)}
 }
 
 // alter has the super user add or remove ACLs of ANONYMOUS and waits until the node applies them.
-func (g *guarded) alter(add bool, acls ...authz.ACL) {
+func (g *aclNode) alter(add bool, acls ...authz.ACL) {
 	g.t.Helper()
 	create, remove := kmsg.NewPtrCreateACLsRequest(), kmsg.NewPtrDeleteACLsRequest()
 	for _, a := range acls {
@@ -149,7 +150,7 @@ type guardedRequest struct {
 func TestEachAPINeedsItsRights(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	g := startGuarded(t)
+	g := startACLNode(t)
 	const there, missing = "name-a", "name-b"
 	covered := make(map[protocol.APIKey]bool)
 	for _, c := range guardedRequests() {
@@ -178,8 +179,8 @@ func TestEachAPINeedsItsRights(t *testing.T) {
 			ask := func(name string) kmsg.Response {
 				req := c.make(version, name, id)
 				req.SetVersion(version)
-				require.NoError(t, g.anon.nc.SetDeadline(time.Now().Add(patience)))
-				return ask[kmsg.Response](g.anon, req)
+				require.NoError(t, g.anon.TCP.SetDeadline(time.Now().Add(tier.Timeout)))
+				return brokertest.Request[kmsg.Response](g.anon, req)
 			}
 			if len(acls) == 0 {
 				require.Empty(t, refusals(ask(there)), at)
@@ -209,9 +210,9 @@ func TestEachAPINeedsItsRights(t *testing.T) {
 }
 
 // topic sees to it that a topic exists and returns its id.
-func (g *guarded) topic(name string) [16]byte {
+func (g *aclNode) topic(name string) [16]byte {
 	g.t.Helper()
-	ctx, cancel := context.WithTimeout(g.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(g.t.Context(), tier.Timeout)
 	defer cancel()
 	admin := kadm.NewClient(g.admin)
 	if _, err := admin.CreateTopic(ctx, 1, 1, nil, name); err != nil {
@@ -225,7 +226,7 @@ func (g *guarded) topic(name string) [16]byte {
 // Goal: lists have what the client may see and nothing else, and say nothing of the rest.
 func TestListsHideWhatClientsMayNotSee(t *testing.T) {
 	t.Parallel()
-	g := startGuarded(t)
+	g := startACLNode(t)
 	g.topic("a1")
 	g.topic("a2")
 	g.topic("b1")
@@ -246,50 +247,50 @@ func TestListsHideWhatClientsMayNotSee(t *testing.T) {
 	all, partitions := kmsg.NewPtrMetadataRequest(), kmsg.NewPtrDescribeTopicPartitionsRequest()
 	all.Version, all.IncludeTopicAuthorizedOperations = 12, true
 	partitions.ResponsePartitionLimit = 100
-	require.Empty(t, topics(ask[kmsg.Response](g.anon, all)))
-	require.Empty(t, topics(ask[kmsg.Response](g.anon, partitions)))
+	require.Empty(t, topics(brokertest.Request[kmsg.Response](g.anon, all)))
+	require.Empty(t, topics(brokertest.Request[kmsg.Response](g.anon, partitions)))
 	rule := authz.ACL{Type: anyTopic, Pattern: 4, Name: "a", Principal: "User:*", Host: "127.0.0.0/8", Operation: kmsg.ACLOperationRead, Permission: 3}
 	denial := authz.ACL{Type: anyTopic, Pattern: 3, Name: "a2", Principal: "User:ANONYMOUS", Host: "*", Operation: kmsg.ACLOperationDescribe, Permission: 2}
 	g.alter(true, rule, denial)
-	require.Equal(t, []string{"a1"}, topics(ask[kmsg.Response](g.anon, all)))
-	require.Equal(t, []string{"a1"}, topics(ask[kmsg.Response](g.anon, partitions)))
-	require.Equal(t, int32(1<<kmsg.ACLOperationRead|1<<kmsg.ACLOperationDescribe), ask[*kmsg.MetadataResponse](g.anon, all).Topics[0].AuthorizedOperations)
+	require.Equal(t, []string{"a1"}, topics(brokertest.Request[kmsg.Response](g.anon, all)))
+	require.Equal(t, []string{"a1"}, topics(brokertest.Request[kmsg.Response](g.anon, partitions)))
+	require.Equal(t, int32(1<<kmsg.ACLOperationRead|1<<kmsg.ACLOperationDescribe), brokertest.Request[*kmsg.MetadataResponse](g.anon, all).Topics[0].AuthorizedOperations)
 	g.alter(false, denial)
-	require.Equal(t, []string{"a1", "a2"}, topics(ask[kmsg.Response](g.anon, all)))
+	require.Equal(t, []string{"a1", "a2"}, topics(brokertest.Request[kmsg.Response](g.anon, all)))
 
 	list := kmsg.NewPtrListGroupsRequest()
 	var offsets kadm.Offsets
 	offsets.Add(kadm.Offset{Topic: "b1", At: 1, LeaderEpoch: -1})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	require.NoError(t, kadm.NewClient(g.admin).CommitAllOffsets(ctx, "ga", offsets))
-	require.Empty(t, ask[*kmsg.ListGroupsResponse](g.anon, list).Groups)
+	require.Empty(t, brokertest.Request[*kmsg.ListGroupsResponse](g.anon, list).Groups)
 	g.alter(true, authz.ACL{Type: anyGroup, Pattern: 3, Name: "ga", Principal: "User:ANONYMOUS", Host: "*", Operation: kmsg.ACLOperationRead, Permission: 3})
-	require.Len(t, ask[*kmsg.ListGroupsResponse](g.anon, list).Groups, 1)
+	require.Len(t, brokertest.Request[*kmsg.ListGroupsResponse](g.anon, list).Groups, 1)
 
 	// All offsets of a group are those of topics that the client may see.
 	fetch := kmsg.NewPtrOffsetFetchRequest()
 	fetch.Version, fetch.Group = 5, "ga"
-	require.Empty(t, ask[*kmsg.OffsetFetchResponse](g.anon, fetch).Topics)
+	require.Empty(t, brokertest.Request[*kmsg.OffsetFetchResponse](g.anon, fetch).Topics)
 	g.alter(true, authz.ACL{Type: anyTopic, Pattern: 3, Name: "b1", Principal: "User:ANONYMOUS", Host: "*", Operation: kmsg.ACLOperationDescribe, Permission: 3})
-	require.Len(t, ask[*kmsg.OffsetFetchResponse](g.anon, fetch).Topics, 1)
+	require.Len(t, brokertest.Request[*kmsg.OffsetFetchResponse](g.anon, fetch).Topics, 1)
 }
 
 // Goal: who makes a topic is told its configuration only with the right to see that.
 func TestNewTopicsTellTheirConfigurationByRight(t *testing.T) {
 	t.Parallel()
-	g := startGuarded(t)
+	g := startACLNode(t)
 	rule := func(op kmsg.ACLOperation) authz.ACL {
 		return authz.ACL{Type: anyTopic, Pattern: 3, Name: "*", Principal: "User:ANONYMOUS", Host: "*", Operation: op, Permission: 3}
 	}
 	g.alter(true, rule(kmsg.ACLOperationCreate))
-	made := ask[*kmsg.CreateTopicsResponse](g.anon, createTopics(7, newTopic("t", 1, nil))).Topics[0]
+	made := brokertest.Request[*kmsg.CreateTopicsResponse](g.anon, brokertest.CreateTopicsRequest(7, brokertest.NewTopic("t", 1, nil))).Topics[0]
 	require.Zero(t, made.ErrorCode)
 	require.Equal(t, kerr.TopicAuthorizationFailed.Code, made.ConfigErrorCode)
 	require.Equal(t, int32(-1), made.NumPartitions)
 	require.Empty(t, made.Configs)
 	g.alter(true, rule(kmsg.ACLOperationDescribeConfigs))
-	made = ask[*kmsg.CreateTopicsResponse](g.anon, createTopics(7, newTopic("u", 1, nil))).Topics[0]
+	made = brokertest.Request[*kmsg.CreateTopicsResponse](g.anon, brokertest.CreateTopicsRequest(7, brokertest.NewTopic("u", 1, nil))).Topics[0]
 	require.Zero(t, made.ConfigErrorCode)
 	require.NotEmpty(t, made.Configs)
 }
@@ -299,21 +300,21 @@ func TestNewTopicsTellTheirConfigurationByRight(t *testing.T) {
 func TestRightsEndOnOpenConnections(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	g := startGuarded(t)
+	g := startACLNode(t)
 	g.topic("t")
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	rule := func(op kmsg.ACLOperation) authz.ACL {
 		return authz.ACL{Type: anyTopic, Pattern: 3, Name: "t", Principal: "User:ANONYMOUS", Host: "*", Operation: op, Permission: 3}
 	}
 	g.alter(true, rule(kmsg.ACLOperationWrite), rule(kmsg.ACLOperationRead))
-	producer, consumer := client(t, g.b, kgo.DefaultProduceTopic("t")), client(t, g.b, kgo.ConsumeTopics("t"))
+	producer, consumer := brokertest.Client(t, g.b, kgo.DefaultProduceTopic("t")), brokertest.Client(t, g.b, kgo.ConsumeTopics("t"))
 	require.NoError(t, producer.ProduceSync(ctx, kgo.StringRecord("a")).FirstErr())
-	require.Equal(t, []string{"a"}, values(ctx, t, consumer, 1))
+	require.Equal(t, []string{"a"}, brokertest.PollValues(ctx, t, consumer, 1))
 	g.alter(false, rule(kmsg.ACLOperationWrite))
 	require.ErrorIs(t, producer.ProduceSync(ctx, kgo.StringRecord("b")).FirstErr(), kerr.TopicAuthorizationFailed)
 	g.alter(false, rule(kmsg.ACLOperationRead))
-	eventually(t, func() bool {
+	brokertest.Eventually(t, func() bool {
 		poll, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		refused := false
@@ -327,9 +328,9 @@ func TestRightsEndOnOpenConnections(t *testing.T) {
 func TestLoginsAreRenewedUnderLoad(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	g := startGuarded(t, func(cfg *broker.Config) { cfg.Login.Lifetime = 4 * time.Second })
+	g := startACLNode(t, func(cfg *broker.Config) { cfg.Login.Lifetime = 4 * time.Second })
 	g.topic("t")
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	var logins atomic.Int64
 	count := plain.Plain(func(context.Context) (plain.Auth, error) {
@@ -341,13 +342,13 @@ func TestLoginsAreRenewedUnderLoad(t *testing.T) {
 		dials.Add(1)
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	}
-	c, err := newClient(kgo.SeedBrokers(g.b.Addrs().Listeners[1].Addr), kgo.SASL(count), kgo.Dialer(dialer), kgo.DefaultProduceTopic("t"),
+	c, err := brokertest.NewClient(kgo.SeedBrokers(g.b.Addrs().Listeners[1].Addr), kgo.SASL(count), kgo.Dialer(dialer), kgo.DefaultProduceTopic("t"),
 		kgo.ConsumeTopics("t"), kgo.ProducerLinger(0), kgo.FetchMaxWait(100*time.Millisecond))
 	require.NoError(t, err)
 	defer c.Close()
 	for n := 0; logins.Load() < dials.Load()+4; n++ { // renewals, on connections that were open
 		want := []string{fmt.Sprint(n, "a"), fmt.Sprint(n, "b")}
 		require.NoError(t, c.ProduceSync(ctx, kgo.StringRecord(want[0]), kgo.StringRecord(want[1])).FirstErr())
-		require.Equal(t, want, values(ctx, t, c, len(want)))
+		require.Equal(t, want, brokertest.PollValues(ctx, t, c, len(want)))
 	}
 }

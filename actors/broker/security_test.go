@@ -2,14 +2,9 @@ package broker_test
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/base64"
-	"encoding/pem"
-	"math/big"
 	"os"
 	"path/filepath"
 	"testing"
@@ -20,45 +15,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
+	"chronik/actors/serve/certs/certstest"
 	"chronik/internal/tier"
 )
 
-// certificates writes an authority and a certificate that it vouches for.
+// certificates writes a new CA and a certificate that it has issued.
 func certificates(t *testing.T) broker.ClusterTLS {
-	t.Helper()
-	dir := t.TempDir()
-	write := func(name, kind string, der []byte) string {
-		path := filepath.Join(dir, name)
-		require.NoError(t, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600))
-		return path
-	}
-	create := func(template, parent *x509.Certificate, key, signer *ecdsa.PrivateKey) []byte {
-		template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
-		der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, signer)
-		require.NoError(t, err)
-		return der
-	}
-	newKey := func() *ecdsa.PrivateKey {
-		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-		require.NoError(t, err)
-		return key
-	}
-	caKey, key := newKey(), newKey()
-	ca := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "authority"}, IsCA: true,
-		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	}
-	leaf := &x509.Certificate{
-		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "node"},
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
-	}
-	keyDER, err := x509.MarshalECPrivateKey(key)
-	require.NoError(t, err)
-	return broker.ClusterTLS{
-		CA:   write("ca.pem", "CERTIFICATE", create(ca, ca, caKey, caKey)),
-		Cert: write("cert.pem", "CERTIFICATE", create(leaf, ca, key, caKey)),
-		Key:  write("key.pem", "EC PRIVATE KEY", keyDER),
-	}
+	ca := certstest.New(t)
+	pair := ca.Issue(t, pkix.Name{CommonName: "node"}, time.Hour)
+	return broker.ClusterTLS{CA: ca.File, Cert: pair.Cert, Key: pair.Key}
 }
 
 // A cluster works over encrypted links and gossip, and a node without its keys
@@ -71,9 +37,9 @@ func TestEncryptedCluster(t *testing.T) {
 	rand.Read(secret)
 	require.NoError(t, os.WriteFile(keys, []byte("# the one\n"+base64.StdEncoding.EncodeToString(secret)+"\n"), 0o600))
 	tlsFiles := certificates(t)
-	c := startTrioWith(t, func(cfg *broker.Config) { cfg.ClusterTLS, cfg.GossipKeys = tlsFiles, keys })
-	cl := client(t, c.b[0])
-	_, err := createWithin(t.Context(), kadm.NewClient(cl), 3, 3, nil, "t")
+	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) { cfg.ClusterTLS, cfg.GossipKeys = tlsFiles, keys })
+	cl := brokertest.Client(t, c.Nodes[0])
+	_, err := brokertest.CreateTopic(t.Context(), kadm.NewClient(cl), 3, 3, nil, "t")
 	require.NoError(t, err)
 	for range 10 {
 		require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr())
@@ -87,16 +53,15 @@ func TestEncryptedCluster(t *testing.T) {
 			text += base64.StdEncoding.EncodeToString(k) + "\n"
 		}
 		require.NoError(t, os.WriteFile(keys, []byte("not a key\n"), 0o600))
-		require.ErrorContains(t, c.b[0].ReloadGossipKeys(), "is not base64")
+		require.ErrorContains(t, c.Nodes[0].ReloadGossipKeys(), "is not base64")
 		require.NoError(t, os.WriteFile(keys, []byte(text), 0o600))
-		for _, b := range c.b {
+		for _, b := range c.Nodes {
 			require.NoError(t, b.ReloadGossipKeys())
 		}
 	}
-	late := nodeConfig(t)
-	late.Join, late.ClusterTLS, late.GossipKeys = []string{c.b[0].Addrs().Gossip}, tlsFiles, keys
-	fourth, err := broker.Start(t.Context(), late)
-	require.NoError(t, err)
+	late := brokertest.Config(t, brokertest.Small)
+	late.Join, late.ClusterTLS, late.GossipKeys = []string{c.Nodes[0].Addrs().Gossip}, tlsFiles, keys
+	fourth := brokertest.StartConfig(t, late)
 	defer fourth.Close(t.Context())
 
 	for what, change := range map[string]func(*broker.Config){
@@ -105,8 +70,8 @@ func TestEncryptedCluster(t *testing.T) {
 		"other authority": func(cfg *broker.Config) { cfg.GossipKeys, cfg.ClusterTLS = keys, certificates(t) },
 	} {
 		t.Run(what, func(t *testing.T) {
-			cfg := nodeConfig(t)
-			cfg.Join, cfg.FormTimeout = []string{c.b[0].Addrs().Gossip}, 2*time.Second
+			cfg := brokertest.Config(t, brokertest.Small)
+			cfg.Join, cfg.FormTimeout = []string{c.Nodes[0].Addrs().Gossip}, 2*time.Second
 			change(&cfg)
 			_, err := broker.Start(t.Context(), cfg)
 			require.ErrorContains(t, err, "no cluster within 2s")
@@ -122,26 +87,26 @@ func TestClusterIsLockedNodeByNode(t *testing.T) {
 	keys := filepath.Join(t.TempDir(), "keys")
 	require.NoError(t, os.WriteFile(keys, []byte("AAAAAAAAAAAAAAAAAAAAAA==\n"), 0o600))
 	tlsFiles := certificates(t)
-	c := startTrio(t)
-	cl := client(t, c.b[0])
-	_, err := createWithin(t.Context(), kadm.NewClient(cl), 3, 3, nil, "t")
+	c := brokertest.StartCluster(t, 3)
+	cl := brokertest.Client(t, c.Nodes[0])
+	_, err := brokertest.CreateTopic(t.Context(), kadm.NewClient(cl), 3, 3, nil, "t")
 	require.NoError(t, err)
 	for _, optional := range []bool{true, false} {
-		for i := range c.b {
-			c.stop(i)
+		for i := range c.Nodes {
+			c.Stop(i)
 			tlsFiles.Optional = optional
-			c.cfgs[i].ClusterTLS, c.cfgs[i].GossipKeys = tlsFiles, keys
-			c.start(i)
-			all, err := newClient(c.seeds())
+			c.Configs[i].ClusterTLS, c.Configs[i].GossipKeys = tlsFiles, keys
+			c.Start(i)
+			all, err := brokertest.NewClient(c.Seeds())
 			require.NoError(t, err)
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 			require.NoError(t, all.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr(), "node %d, optional: %v", i+1, optional)
 			cancel()
 			all.Close()
 		}
 	}
-	late := nodeConfig(t)
-	late.Join, late.FormTimeout = []string{c.b[0].Addrs().Gossip}, 2*time.Second
+	late := brokertest.Config(t, brokertest.Small)
+	late.Join, late.FormTimeout = []string{c.Nodes[0].Addrs().Gossip}, 2*time.Second
 	_, err = broker.Start(t.Context(), late)
 	require.ErrorContains(t, err, "no cluster within 2s")
 }
@@ -161,7 +126,7 @@ func TestHalfConfiguredSecurityIsRefused(t *testing.T) {
 		"holds no key":         func(cfg *broker.Config) { cfg.GossipKeys = empty },
 		"is not base64":        func(cfg *broker.Config) { cfg.GossipKeys = full.CA },
 	} {
-		cfg := nodeConfig(t)
+		cfg := brokertest.Config(t, brokertest.Small)
 		change(&cfg)
 		_, err := broker.Start(t.Context(), cfg)
 		require.ErrorContains(t, err, says)

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 )
 
@@ -32,7 +33,7 @@ func storedName(t *testing.T, cfg *broker.Config) string {
 // a cluster with others and before any of them knew.
 func founderOf(t *testing.T, join string, others ...string) broker.Config {
 	t.Helper()
-	cfg := nodeConfig(t)
+	cfg := brokertest.Config(t, brokertest.Small)
 	cfg.Expect, cfg.Join = 1+len(others), []string{join}
 	founders := []map[string]any{{"name": "killed", "replica_id": 1}}
 	for i, name := range others {
@@ -51,34 +52,29 @@ func founderOf(t *testing.T, join string, others ...string) broker.Config {
 func TestFounderOfADeadClusterJoinsTheLivingOne(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	cfg := founderOf(t, c.b[0].Addrs().Gossip, storedName(t, &c.cfgs[0]), storedName(t, &c.cfgs[1]))
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	b, err := broker.Start(ctx, cfg)
-	require.NoError(t, err)
-	require.Equal(t, c.b[0].ClusterID(), b.ClusterID())
+	c := brokertest.StartCluster(t, 3)
+	cfg := founderOf(t, c.Nodes[0].Addrs().Gossip, storedName(t, &c.Configs[0]), storedName(t, &c.Configs[1]))
+	b := brokertest.StartConfig(t, cfg)
+	require.Equal(t, c.Nodes[0].ClusterID(), b.ClusterID())
 	require.EqualValues(t, 4, b.NodeID())
-	closeBroker(t, b)
-	b, err = broker.Start(ctx, cfg)
-	require.NoError(t, err, "what it joined is durable")
+	brokertest.Stop(t, b)
+	b = brokertest.StartConfig(t, cfg) // what it joined is durable
 	require.EqualValues(t, 4, b.NodeID())
-	closeBroker(t, b)
+	brokertest.Stop(t, b)
 }
 
 // Goal: a node that was killed while it left a dead cluster starts, and has nothing more of it.
 // Method: its data directory with a part of the log.
 func TestLeavingADeadClusterIsCompleted(t *testing.T) {
 	t.Parallel()
-	cfg := nodeConfig(t)
+	cfg := brokertest.Config(t, brokertest.Small)
 	require.NoError(t, os.WriteFile(filepath.Join(cfg.DataDir, "node.json"),
 		[]byte(`{"format": 1, "cluster_id": "", "node_name": "killed", "left": "stillborn", "boots": 1}`), 0o600))
 	scrap := filepath.Join(cfg.DataDir, "wal", "scrap")
 	require.NoError(t, os.Mkdir(filepath.Dir(scrap), 0o700))
 	require.NoError(t, os.WriteFile(scrap, []byte("x"), 0o600))
-	b, err := broker.Start(t.Context(), cfg)
-	require.NoError(t, err)
-	closeBroker(t, b)
+	b := brokertest.StartConfig(t, cfg)
+	brokertest.Stop(t, b)
 	require.NoFileExists(t, scrap)
 	raw, err := os.ReadFile(filepath.Join(cfg.DataDir, "node.json"))
 	require.NoError(t, err)
@@ -90,14 +86,13 @@ func TestLeavingADeadClusterIsCompleted(t *testing.T) {
 func TestFounderWaitsForAClusterThatMayLive(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	gossip := freePort(t)
-	settings := nodeConfig(t)
+	gossip := brokertest.FreeAddr(t)
+	settings := brokertest.Config(t, brokertest.Small)
 	settings.GossipAddr = gossip
-	other, err := broker.Start(t.Context(), settings)
-	require.NoError(t, err)
-	defer closeBroker(t, other)
+	other := brokertest.StartConfig(t, settings)
+	defer brokertest.Stop(t, other)
 	cfg := founderOf(t, gossip, storedName(t, &settings), "away")
-	cfg.AdminAddr = freePort(t)
+	cfg.AdminAddr = brokertest.FreeAddr(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
@@ -105,7 +100,7 @@ func TestFounderWaitsForAClusterThatMayLive(t *testing.T) {
 		ended <- err
 	}()
 	want := "not here: " + storedName(t, &settings) + " (in another cluster, " + other.ClusterID() + "), away"
-	eventually(t, func() bool {
+	brokertest.Eventually(t, func() bool {
 		resp, err := http.Get("http://" + cfg.AdminAddr + "/ready")
 		if err != nil {
 			return false

@@ -15,36 +15,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
 
-// values reads a topic's partitions until their ends and returns what a consumer sees.
-func values(ctx context.Context, t *testing.T, cl *kgo.Client, n int) []string {
-	t.Helper()
-	var got []string
-	for len(got) < n {
-		fs := cl.PollFetches(ctx)
-		require.NoError(t, fs.Err0())
-		fs.EachError(func(topic string, p int32, err error) { require.NoError(t, err, "%s/%d", topic, p) })
-		fs.EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
-	}
-	return got
-}
-
 // Goal: who reads committed records gets all of a committed transaction and nothing of an
 // aborted one, in the order of the log, also after a restart.
 func TestCommittedTransactionsAreRead(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	mem := vfs.NewMem(1)
-	b := startOn(t, mem, nil)
-	admin := client(t, b)
+	b := brokertest.Start(t, brokertest.OnFS(mem))
+	admin := brokertest.Client(t, b)
 	_, err := kadm.NewClient(admin).CreateTopic(ctx, 1, 1, nil, "t")
 	require.NoError(t, err)
-	producer := client(t, b, kgo.TransactionalID("one"), kgo.DefaultProduceTopic("t"))
+	producer := brokertest.Client(t, b, kgo.TransactionalID("one"), kgo.DefaultProduceTopic("t"))
 	var want []string
 	for i := range 6 {
 		require.NoError(t, producer.BeginTransaction())
@@ -60,30 +48,30 @@ func TestCommittedTransactionsAreRead(t *testing.T) {
 		t.Log("ended in", time.Since(begin))
 	}
 	for range 2 {
-		reader := client(t, b, kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-		require.Equal(t, want, values(ctx, t, reader, len(want)))
-		closeBroker(t, b)
-		b = startOn(t, mem, nil)
+		reader := brokertest.Client(t, b, kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		require.Equal(t, want, brokertest.PollValues(ctx, t, reader, len(want)))
+		brokertest.Stop(t, b)
+		b = brokertest.Start(t, brokertest.OnFS(mem))
 	}
-	closeBroker(t, b)
+	brokertest.Stop(t, b)
 }
 
 // initProducer asks for a transactional id as version 5 does.
-func initProducer(r *raw, id string, timeoutMs int32) *kmsg.InitProducerIDResponse {
+func initProducer(r *brokertest.Conn, id string, timeoutMs int32) *kmsg.InitProducerIDResponse {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.Version, req.TransactionalID, req.TransactionTimeoutMillis = 5, &id, timeoutMs
 	req.ProducerID, req.ProducerEpoch = -1, -1
-	return ask[*kmsg.InitProducerIDResponse](r, req)
+	return brokertest.Request[*kmsg.InitProducerIDResponse](r, req)
 }
 
-func endTxn(r *raw, version int16, id string, pid int64, epoch int16, commit bool) *kmsg.EndTxnResponse {
+func endTxn(r *brokertest.Conn, version int16, id string, pid int64, epoch int16, commit bool) *kmsg.EndTxnResponse {
 	req := kmsg.NewPtrEndTxnRequest()
 	req.Version, req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = version, id, pid, epoch, commit
-	return ask[*kmsg.EndTxnResponse](r, req)
+	return brokertest.Request[*kmsg.EndTxnResponse](r, req)
 }
 
 // writeIn produces one record within a transaction.
-func writeIn(r *raw, version int16, id string, pid int64, epoch int16, seq int32) int16 {
+func writeIn(r *brokertest.Conn, version int16, id string, pid int64, epoch int16, seq int32) int16 {
 	b := batch.NewBuilder(batch.Options{Transactional: true, Producer: &batch.Producer{ID: pid, Epoch: epoch, BaseSequence: seq}})
 	if err := b.Append(time.Now().UnixMilli(), nil, []byte("v")); err != nil {
 		panic(err)
@@ -99,26 +87,26 @@ func writeIn(r *raw, version int16, id string, pid int64, epoch int16, seq int32
 	if version >= 13 {
 		describe := kmsg.NewPtrMetadataRequest()
 		describe.Version, describe.Topics = 12, []kmsg.MetadataRequestTopic{{Topic: &topic.Topic}}
-		topic.TopicID = ask[*kmsg.MetadataResponse](r, describe).Topics[0].TopicID
+		topic.TopicID = brokertest.Request[*kmsg.MetadataResponse](r, describe).Topics[0].TopicID
 	}
 	topic.Partitions = append(topic.Partitions, p)
 	req.Topics = append(req.Topics, topic)
-	return ask[*kmsg.ProduceResponse](r, req).Topics[0].Partitions[0].ErrorCode
+	return brokertest.Request[*kmsg.ProduceResponse](r, req).Topics[0].Partitions[0].ErrorCode
 }
 
 // addTo adds partition 0 of "t" to a transaction, as old clients do.
-func addTo(r *raw, version int16, id string, pid int64, epoch int16) int16 {
+func addTo(r *brokertest.Conn, version int16, id string, pid int64, epoch int16) int16 {
 	req := kmsg.NewPtrAddPartitionsToTxnRequest()
 	req.Version, req.TransactionalID, req.ProducerID, req.ProducerEpoch = version, id, pid, epoch
 	req.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "t", Partitions: []int32{0}}}
-	return ask[*kmsg.AddPartitionsToTxnResponse](r, req).Topics[0].Partitions[0].ErrorCode
+	return brokertest.Request[*kmsg.AddPartitionsToTxnResponse](r, req).Topics[0].Partitions[0].ErrorCode
 }
 
 // commitIn commits an offset of group "g" within a transaction.
-func commitIn(r *raw, version int16, id string, pid int64, epoch int16, offset int64) int16 {
+func commitIn(r *brokertest.Conn, version int16, id string, pid int64, epoch int16, offset int64) int16 {
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.Version, find.CoordinatorKeys = 4, []string{"g"}
-	ask[*kmsg.FindCoordinatorResponse](r, find)
+	brokertest.Request[*kmsg.FindCoordinatorResponse](r, find)
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.Version, req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = version, id, "g", pid, epoch
 	req.Generation = -1
@@ -126,11 +114,11 @@ func commitIn(r *raw, version int16, id string, pid int64, epoch int16, offset i
 	topic.Topic, part.Offset = "t", offset
 	topic.Partitions = append(topic.Partitions, part)
 	req.Topics = append(req.Topics, topic)
-	return ask[*kmsg.TxnOffsetCommitResponse](r, req).Topics[0].Partitions[0].ErrorCode
+	return brokertest.Request[*kmsg.TxnOffsetCommitResponse](r, req).Topics[0].Partitions[0].ErrorCode
 }
 
 // ends returns the last stable offset and the end of partition 0 of "t".
-func ends(r *raw) (stable, end int64) {
+func ends(r *brokertest.Conn) (stable, end int64) {
 	at := func(isolation int8) int64 {
 		req := kmsg.NewPtrListOffsetsRequest()
 		req.Version, req.IsolationLevel = 5, isolation
@@ -138,18 +126,18 @@ func ends(r *raw) (stable, end int64) {
 		topic.Topic, p.Timestamp = "t", -1
 		topic.Partitions = append(topic.Partitions, p)
 		req.Topics = append(req.Topics, topic)
-		return ask[*kmsg.ListOffsetsResponse](r, req).Topics[0].Partitions[0].Offset
+		return brokertest.Request[*kmsg.ListOffsetsResponse](r, req).Topics[0].Partitions[0].Offset
 	}
 	return at(1), at(0)
 }
 
 // coordinated waits until the coordinators of transactions serve.
-func coordinated(t *testing.T, r *raw, id string) {
+func coordinated(t *testing.T, r *brokertest.Conn, id string) {
 	t.Helper()
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.Version, find.CoordinatorType, find.CoordinatorKeys = 4, 1, []string{id}
-	eventually(t, func() bool {
-		return ask[*kmsg.FindCoordinatorResponse](r, find).Coordinators[0].ErrorCode == 0 && initProducer(r, id, 60_000).ErrorCode == 0
+	brokertest.Eventually(t, func() bool {
+		return brokertest.Request[*kmsg.FindCoordinatorResponse](r, find).Coordinators[0].ErrorCode == 0 && initProducer(r, id, 60_000).ErrorCode == 0
 	})
 }
 
@@ -158,10 +146,10 @@ func coordinated(t *testing.T, r *raw, id string) {
 // section: produce, end, of both generations of clients.
 func TestSecondProducerFencesTheFirst(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
 	coordinated(t, r, "x")
 	first := initProducer(r, "x", 60_000)
 	require.Zero(t, first.ErrorCode)
@@ -171,7 +159,7 @@ func TestSecondProducerFencesTheFirst(t *testing.T) {
 
 	require.Equal(t, kerr.ConcurrentTransactions.Code, initProducer(r, "x", 60_000).ErrorCode, "its transaction is aborted first")
 	var second *kmsg.InitProducerIDResponse
-	eventually(t, func() bool {
+	brokertest.Eventually(t, func() bool {
 		second = initProducer(r, "x", 60_000)
 		return second.ErrorCode == 0
 	})
@@ -190,7 +178,7 @@ func TestSecondProducerFencesTheFirst(t *testing.T) {
 		require.Equal(t, want.Code, addTo(r, version, "x", first.ProducerID, first.ProducerEpoch), "add %d", version)
 	}
 	for _, version := range []int16{3, 5} {
-		eventually(t, func() bool { // its coordinator may have to be made
+		brokertest.Eventually(t, func() bool { // its coordinator may have to be made
 			return commitIn(r, version, "x", first.ProducerID, first.ProducerEpoch, 1) == kerr.InvalidProducerEpoch.Code
 		}, "offsets %d", version)
 	}
@@ -202,14 +190,14 @@ func TestSecondProducerFencesTheFirst(t *testing.T) {
 // fenced, and the id can be used again.
 func TestForgottenTransactionsAreAborted(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
 	coordinated(t, r, "x")
 	p := initProducer(r, "x", 50)
 	require.Zero(t, writeIn(r, 12, "x", p.ProducerID, p.ProducerEpoch, 0))
-	eventually(t, func() bool {
+	brokertest.Eventually(t, func() bool {
 		stable, end := ends(r)
 		return stable == 2 && end == 2
 	})
@@ -226,10 +214,10 @@ func TestForgottenTransactionsAreAborted(t *testing.T) {
 // question to the coordinator tells.
 func TestLateBatchesOpenNoTransaction(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
 	coordinated(t, r, "x")
 	for version, want := range map[int16]*kerr.Error{7: kerr.InvalidTxnState, 10: kerr.InvalidTxnState, 11: kerr.TransactionAbortable} {
 		p := initProducer(r, "x", 60_000)
@@ -237,7 +225,7 @@ func TestLateBatchesOpenNoTransaction(t *testing.T) {
 		require.Zero(t, addTo(r, 3, "x", p.ProducerID, p.ProducerEpoch))
 		require.Zero(t, writeIn(r, version, "x", p.ProducerID, p.ProducerEpoch, 0))
 		require.Zero(t, endTxn(r, 3, "x", p.ProducerID, p.ProducerEpoch, true).ErrorCode)
-		eventually(t, func() bool {
+		brokertest.Eventually(t, func() bool {
 			code := writeIn(r, version, "x", p.ProducerID, p.ProducerEpoch, 1)
 			return code == want.Code
 		}, "produce %d", version)
@@ -249,13 +237,13 @@ func TestLateBatchesOpenNoTransaction(t *testing.T) {
 	// A new client's epoch has risen with the end of its transaction, which is told at once.
 	for _, version := range []int16{12, 13} {
 		var p *kmsg.InitProducerIDResponse
-		eventually(t, func() bool {
+		brokertest.Eventually(t, func() bool {
 			p = initProducer(r, "x", 60_000)
 			return p.ErrorCode == 0
 		})
 		require.Zero(t, writeIn(r, version, "x", p.ProducerID, p.ProducerEpoch, 0))
 		require.Zero(t, endTxn(r, 5, "x", p.ProducerID, p.ProducerEpoch, false).ErrorCode)
-		eventually(t, func() bool {
+		brokertest.Eventually(t, func() bool {
 			code := writeIn(r, version, "x", p.ProducerID, p.ProducerEpoch, 1)
 			return code == kerr.InvalidProducerEpoch.Code
 		}, "produce %d", version)
@@ -267,17 +255,17 @@ func TestLateBatchesOpenNoTransaction(t *testing.T) {
 // Goal: admins see who has transactions, what hangs and since when, and can end it.
 func TestAdminsSeeAndEndTransactions(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
 	coordinated(t, r, "x")
 	p := initProducer(r, "x", 60_000)
 	require.Zero(t, writeIn(r, 12, "x", p.ProducerID, p.ProducerEpoch, 0))
 
-	admin := kadm.NewClient(client(t, b))
+	admin := kadm.NewClient(brokertest.Client(t, b))
 	list, err := admin.ListTransactions(ctx, nil, []string{"Ongoing"})
 	require.NoError(t, err)
 	require.Equal(t, []string{"x"}, list.TransactionalIDs())
@@ -303,25 +291,25 @@ func TestAdminsSeeAndEndTransactions(t *testing.T) {
 // the next one.
 func TestTopicIsDeletedInsideATransaction(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
-	createTopic(t, r, "gone", nil)
-	producer := client(t, b, kgo.TransactionalID("x"))
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
+	r.CreateTopic("gone", nil)
+	producer := brokertest.Client(t, b, kgo.TransactionalID("x"))
 	for i, topics := range [][]string{{"t", "gone"}, {"t"}} {
 		require.NoError(t, producer.BeginTransaction())
 		for _, topic := range topics {
 			require.NoError(t, producer.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte("v")}).FirstErr())
 		}
 		if i == 0 {
-			_, err := kadm.NewClient(client(t, b)).DeleteTopic(ctx, "gone")
+			_, err := kadm.NewClient(brokertest.Client(t, b)).DeleteTopic(ctx, "gone")
 			require.NoError(t, err)
 		}
 		require.NoError(t, producer.EndTransaction(ctx, kgo.TryCommit))
-		eventually(t, func() bool {
+		brokertest.Eventually(t, func() bool {
 			stable, end := ends(r)
 			return stable == end && end == int64(2*i+2)
 		})
@@ -333,9 +321,9 @@ func TestTopicIsDeletedInsideATransaction(t *testing.T) {
 func TestOffsetsAreCommittedWithTheTransaction(t *testing.T) {
 	t.Parallel()
 	mem := vfs.NewMem(1)
-	b := startOn(t, mem, nil)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
+	b := brokertest.Start(t, brokertest.OnFS(mem))
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
 	coordinated(t, r, "x")
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.Version, find.CoordinatorKeys = 4, []string{"g"}
@@ -345,9 +333,9 @@ func TestOffsetsAreCommittedWithTheTransaction(t *testing.T) {
 			Group: "g", Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: []int32{0}}},
 		}}
 		var got kmsg.OffsetFetchResponseGroup
-		eventually(t, func() bool {
-			ask[*kmsg.FindCoordinatorResponse](r, find)
-			got = ask[*kmsg.OffsetFetchResponse](r, req).Groups[0]
+		brokertest.Eventually(t, func() bool {
+			brokertest.Request[*kmsg.FindCoordinatorResponse](r, find)
+			got = brokertest.Request[*kmsg.OffsetFetchResponse](r, req).Groups[0]
 			return got.ErrorCode == 0
 		})
 		return got.Topics[0].Partitions[0].Offset, got.Topics[0].Partitions[0].ErrorCode
@@ -361,83 +349,83 @@ func TestOffsetsAreCommittedWithTheTransaction(t *testing.T) {
 		_, code := fetch()
 		require.Equal(t, kerr.UnstableOffsetCommit.Code, code)
 		if i >= 2 {
-			closeBroker(t, b)
-			b = startOn(t, mem, nil)
-			r = dial(t, b)
+			brokertest.Stop(t, b)
+			b = brokertest.Start(t, brokertest.OnFS(mem))
+			r = brokertest.Dial(t, b)
 			_, code = fetch()
 			require.Equal(t, kerr.UnstableOffsetCommit.Code, code, "it is still open")
 		}
-		eventually(t, func() bool {
+		brokertest.Eventually(t, func() bool {
 			return endTxn(r, 5, "x", p.ProducerID, p.ProducerEpoch, commit).ErrorCode == 0
 		})
 		if commit {
 			want = int64(100 + i)
 		}
-		eventually(t, func() bool {
+		brokertest.Eventually(t, func() bool {
 			got, code := fetch()
 			return code == 0 && got == want
 		}, "%d", i)
 	}
-	closeBroker(t, b)
+	brokertest.Stop(t, b)
 }
 
 // Goal (R22): however many partitions of a shard a transaction has written to, its markers take
 // one entry and one sync.
 func TestMarkersOfAShardTakeOneEntry(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	b := startOn(t, vfs.NewMem(1), func(cfg *broker.Config) { cfg.DataShardsPerNode = 1 })
-	defer closeBroker(t, b)
-	r := dial(t, b)
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.DataShardsPerNode = 1 })
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
 	const partitions = 50
-	create(r, newTopic("t", partitions, nil))
+	r.CreateTopics(brokertest.NewTopic("t", partitions, nil))
 	coordinated(t, r, "x")
-	producer := client(t, b, kgo.TransactionalID("x"), kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	producer := brokertest.Client(t, b, kgo.TransactionalID("x"), kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	require.NoError(t, producer.BeginTransaction())
 	var all []*kgo.Record
 	for p := range int32(partitions) {
 		all = append(all, &kgo.Record{Partition: p, Value: []byte("v")})
 	}
 	require.NoError(t, producer.ProduceSync(ctx, all...).FirstErr())
-	before := b.Entries()
+	before := brokertest.Inspect(b).Entries()
 	require.NoError(t, producer.EndTransaction(ctx, kgo.TryCommit))
-	eventually(t, func() bool {
+	brokertest.Eventually(t, func() bool {
 		stable, end := ends(r)
 		return stable == end
 	})
-	require.Less(t, b.Entries()-before, uint64(10), "the decision, the markers, the end, and what the node does by itself")
+	require.Less(t, brokertest.Inspect(b).Entries()-before, uint64(10), "the decision, the markers, the end, and what the node does by itself")
 }
 
 // Goal: a partition that moves to another shard while its transactions end gets each marker once,
 // and consumers see what was committed.
 func TestPartitionMovesWhileTransactionsEnd(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	b := startOn(t, vfs.NewMem(1), func(cfg *broker.Config) { cfg.DataShardsPerNode = 2 })
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.DataShardsPerNode = 2 })
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
 	coordinated(t, r, "x")
-	producer := client(t, b, kgo.TransactionalID("x"), kgo.DefaultProduceTopic("t"))
+	producer := brokertest.Client(t, b, kgo.TransactionalID("x"), kgo.DefaultProduceTopic("t"))
 	var want []string
-	from := b.ShardOf("t")
-	for i := 0; i < 6 || b.ShardOf("t") == from; i++ {
+	from := brokertest.Inspect(b).ShardOf("t")
+	for i := 0; i < 6 || brokertest.Inspect(b).ShardOf("t") == from; i++ {
 		require.NoError(t, producer.BeginTransaction())
 		value := fmt.Sprint(i)
 		require.NoError(t, producer.ProduceSync(ctx, kgo.StringRecord(value)).FirstErr())
 		if i == 2 {
-			require.NoError(t, b.BeginMove(ctx, "t", b.OtherShard("t")))
+			require.NoError(t, brokertest.Inspect(b).BeginMove(ctx, "t", brokertest.Inspect(b).OtherShard("t")))
 		}
 		require.NoError(t, producer.EndTransaction(ctx, kgo.TransactionEndTry(i%3 > 0)))
 		if i%3 > 0 {
 			want = append(want, value)
 		}
 	}
-	reader := client(t, b, kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	require.Equal(t, want, values(ctx, t, reader, len(want)))
-	eventually(t, func() bool {
+	reader := brokertest.Client(t, b, kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	require.Equal(t, want, brokertest.PollValues(ctx, t, reader, len(want)))
+	brokertest.Eventually(t, func() bool {
 		stable, end := ends(r)
 		return stable == end
 	})
@@ -447,14 +435,14 @@ func TestPartitionMovesWhileTransactionsEnd(t *testing.T) {
 func TestTransactionSettingsAreDynamic(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	b := startOn(t, vfs.NewMem(1), nil)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
 	coordinated(t, r, "x")
-	admin := kadm.NewClient(client(t, b))
+	admin := kadm.NewClient(brokertest.Client(t, b))
 	set := func(value string) error {
 		resp, err := admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "transaction.max.timeout.ms", Value: &value}}, b.NodeID())
 		require.NoError(t, err)
@@ -462,7 +450,7 @@ func TestTransactionSettingsAreDynamic(t *testing.T) {
 	}
 	require.ErrorIs(t, set("0"), kerr.InvalidConfig)
 	require.NoError(t, set("5000"))
-	eventually(t, func() bool { return initProducer(r, "x", 60_000).ErrorCode == kerr.InvalidTransactionTimeout.Code })
+	brokertest.Eventually(t, func() bool { return initProducer(r, "x", 60_000).ErrorCode == kerr.InvalidTransactionTimeout.Code })
 	require.Zero(t, initProducer(r, "x", 5000).ErrorCode)
 	configs, err := admin.DescribeBrokerConfigs(ctx, b.NodeID())
 	require.NoError(t, err)
@@ -479,14 +467,14 @@ func TestTransactionSettingsAreDynamic(t *testing.T) {
 func TestNextTransactionOfManyPartitionsIsNotRefused(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	b := start(t, t.TempDir())
-	defer closeBroker(t, b)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	b := brokertest.Start(t)
+	defer brokertest.Stop(t, b)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	opts := []kgo.Opt{kgo.TransactionalID("t"), kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ManualFlushing(), kgo.RecordRetries(0)}
-	cl := client(t, b, opts...)
+	cl := brokertest.Client(t, b, opts...)
 	const partitions, heldBack = 50, 100 * time.Millisecond
-	_, err := createWithin(ctx, kadm.NewClient(cl), partitions, 1, nil, "t")
+	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(cl), partitions, 1, nil, "t")
 	require.NoError(t, err)
 	var ended time.Time
 	for committed := 0; committed < 100; {
@@ -503,7 +491,7 @@ func TestNextTransactionOfManyPartitionsIsNotRefused(t *testing.T) {
 		if err := refused.Load(); err != nil {
 			require.Greater(t, time.Since(ended), heldBack, "refused: %v", *err)
 			t.Logf("refused after %s", time.Since(ended))
-			cl = client(t, b, opts...)
+			cl = brokertest.Client(t, b, opts...)
 			continue
 		}
 		ended = time.Now()

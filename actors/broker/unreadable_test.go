@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
@@ -25,29 +26,29 @@ func TestOneRefusedWriteCostsNoRecord(t *testing.T) {
 		cfg.CheckpointInterval, cfg.CheckpointBytes = 2*time.Second, 1<<40
 		cfg.TailBytes, cfg.KeepBytes, cfg.KeepRunBytes = 8<<20, 1, 1
 	}
-	b := startOn(t, disk, change)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
+	b := brokertest.Start(t, brokertest.OnFS(disk), change)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
 	value, acked := strings.Repeat("v", 500_000), 0
 	add := func() {
-		require.Zero(t, produceOne(r, "t", 0, records(value)).ErrorCode)
+		require.Zero(t, r.Produce("t", 0, brokertest.Batch(value)).ErrorCode)
 		acked++
 	}
 	for range 10 {
 		add()
 	}
-	eventually(t, func() bool { return len(filesIn(t, disk, "/data/replicas", ".kept")) > 0 })
+	brokertest.Eventually(t, func() bool { return len(filesIn(t, disk, "/data/replicas", ".kept")) > 0 })
 	refused := disk.Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "*.log", Times: 1, Torn: true, Err: syscall.EIO})
 	for refused.Fired() == 0 {
 		add()
 	}
-	closeBroker(t, b) // with a checkpoint
+	brokertest.Stop(t, b) // with a checkpoint
 
-	b = startOn(t, disk, change)
-	defer closeBroker(t, b)
-	r = dial(t, b)
+	b = brokertest.Start(t, brokertest.OnFS(disk), change)
+	defer brokertest.Stop(t, b)
+	r = brokertest.Dial(t, b)
 	for offset := range int64(acked) {
-		got := fetchOne(r, "t", 0, offset, 0)
+		got := r.Fetch("t", 0, offset, 0)
 		require.Zero(t, got.ErrorCode, "offset %d of %d", offset, acked)
 		require.Contains(t, string(got.RecordBatches), value, "offset %d of %d", offset, acked)
 	}
@@ -60,34 +61,34 @@ func TestUnreadableSpillFileEndsNoNode(t *testing.T) {
 	mem := vfs.NewMem(1)
 	disk := vfs.NewFault(mem)
 	change := func(cfg *broker.Config) { cfg.CheckpointInterval = 200 * time.Millisecond }
-	b := startOn(t, disk, change)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
+	b := brokertest.Start(t, brokertest.OnFS(disk), change)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
 	spills := func() string {
 		all := filesIn(t, disk, "/data/replicas", ".spill")
 		return strings.Join(all, " ")
 	}
 	before := spills()
-	require.Zero(t, produceOne(r, "t", 0, records("small")).ErrorCode)
-	eventually(t, func() bool { return spills() != before })
+	require.Zero(t, r.Produce("t", 0, brokertest.Batch("small")).ErrorCode)
+	brokertest.Eventually(t, func() bool { return spills() != before })
 	disk.Inject(vfs.Rule{Ops: vfs.OpRead, Path: "*.spill", Err: syscall.EIO})
 	before = spills()
-	require.Zero(t, produceOne(r, "t", 0, records(strings.Repeat("v", 100_000))).ErrorCode)
-	eventually(t, func() bool {
+	require.Zero(t, r.Produce("t", 0, brokertest.Batch(strings.Repeat("v", 100_000))).ErrorCode)
+	brokertest.Eventually(t, func() bool {
 		select {
 		case err := <-b.Fatal():
 			require.NoError(t, err, "the node has ended")
 		default:
 		}
-		return strings.Contains(ready(t, b), "cannot be read") && spills() != before // the next checkpoint
+		return strings.Contains(brokertest.AwaitReady(t, b), "cannot be read") && spills() != before // the next checkpoint
 	})
 	_ = b.Close(context.Background())
 	mem.Kill()
 
-	b = startOn(t, disk, change)
-	defer closeBroker(t, b)
-	createTopic(t, dial(t, b), "sound", nil)
-	require.Zero(t, produceOne(dial(t, b), "sound", 0, records("x")).ErrorCode)
+	b = brokertest.Start(t, brokertest.OnFS(disk), change)
+	defer brokertest.Stop(t, b)
+	brokertest.Dial(t, b).CreateTopic("sound", nil)
+	require.Zero(t, brokertest.Dial(t, b).Produce("sound", 0, brokertest.Batch("x")).ErrorCode)
 }
 
 // Goal: what one replica cannot read it gets from the others. Method: as in
@@ -95,20 +96,20 @@ func TestUnreadableSpillFileEndsNoNode(t *testing.T) {
 func TestUnreadableSegmentIsRebuiltFromPeers(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrioWith(t, func(cfg *broker.Config) {
+	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) {
 		cfg.SegmentBytes, cfg.ScrubInterval = 128<<10, 200*time.Millisecond
 		cfg.CheckpointInterval = 300 * time.Millisecond
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	acked := fillTopic(ctx, t, c, 3)
-	c.stop(0)
+	c.Stop(0)
 	disk := vfs.NewFault(vfs.OS())
-	disk.Inject(vfs.Rule{Ops: vfs.OpRead, Path: segmentsOf(t, c.cfgs[0].DataDir)[0], Err: syscall.EIO})
-	c.cfgs[0].FS = disk
-	c.start(0)
-	eventually(t, func() bool { return metric(t, c.b[0], "chronik_storage_repair_partitions_total") > 0 })
-	require.Zero(t, metric(t, c.b[0], "chronik_storage_damaged_partitions"))
-	c.stop(2)
-	readAll(ctx, t, c.seeds(), acked)
+	disk.Inject(vfs.Rule{Ops: vfs.OpRead, Path: segmentsOf(t, c.Configs[0].DataDir)[0], Err: syscall.EIO})
+	c.Configs[0].FS = disk
+	c.Start(0)
+	brokertest.Eventually(t, func() bool { return brokertest.Metric(t, c.Nodes[0], "chronik_storage_repair_partitions_total") > 0 })
+	require.Zero(t, brokertest.Metric(t, c.Nodes[0], "chronik_storage_damaged_partitions"))
+	c.Stop(2)
+	brokertest.ReadAll(ctx, t, c.Seeds(), acked)
 }

@@ -12,39 +12,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
-// newestFile returns the last file that a pattern matches in a node's data directory.
-func newestFile(t *testing.T, cfg *broker.Config, pattern string) string {
-	t.Helper()
-	found, err := filepath.Glob(filepath.Join(cfg.DataDir, pattern))
-	require.NoError(t, err)
-	require.NotEmpty(t, found, pattern)
-	return found[len(found)-1]
-}
-
-// harm changes a byte in the middle of a file.
-func harm(t *testing.T, path string) {
-	t.Helper()
-	raw, err := os.ReadFile(path)
-	require.NoError(t, err)
-	raw[len(raw)/2] ^= 0x10
-	require.NoError(t, os.WriteFile(path, raw, 0o600))
-}
-
-// startTrioWithShortLogs starts three nodes with a topic "t" whose logs keep next to nothing of what
+// startWithShortLogs starts three nodes with a topic "t" whose logs keep next to nothing of what
 // their checkpoints have.
-func startTrioWithShortLogs(ctx context.Context, t *testing.T) *trio {
+func startWithShortLogs(ctx context.Context, t *testing.T) *brokertest.Cluster {
 	t.Helper()
-	c := startTrioWith(t, func(cfg *broker.Config) {
+	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) {
 		fixedGossip(t)(cfg)
 		cfg.RetainLogBytes, cfg.CheckpointInterval = 1, 20*time.Millisecond
 	})
-	_, err := createWithin(ctx, kadm.NewClient(client(t, c.b[0])), 3, 3, nil, "t")
+	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(brokertest.Client(t, c.Nodes[0])), 3, 3, nil, "t")
 	require.NoError(t, err)
-	whole(ctx, t, c.b[0], 3)
+	brokertest.AwaitHealthy(ctx, t, c.Nodes[0], 3)
 	return c
 }
 
@@ -53,27 +36,31 @@ func startTrioWithShortLogs(ctx context.Context, t *testing.T) *trio {
 func TestNodeWithoutSoundCheckpointsStartsAnew(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	c := startTrioWithShortLogs(ctx, t)
-	c.stop(1) // it remembers from now on how far it was
-	sound := listen(&c.cfgs[1])
-	c.start(1)
-	acked := produceTo(ctx, t, c.seeds(), 100)
+	c := startWithShortLogs(ctx, t)
+	c.Stop(1) // it remembers from now on how far it was
+	sound := brokertest.CaptureLog(&c.Configs[1])
+	c.Start(1)
+	acked := brokertest.ProduceRecords(ctx, t, c.Seeds(), 100)
 	for _, ruin := range []func(cfg *broker.Config){
-		func(cfg *broker.Config) { harm(t, newestFile(t, cfg, "replicas/s[2-9]/r*/checkpoint/*")) },
-		func(cfg *broker.Config) { harm(t, newestFile(t, cfg, "replicas/s1/r*/checkpoint/*")) },
+		func(cfg *broker.Config) {
+			brokertest.CorruptFile(t, brokertest.NewestFile(t, cfg, "replicas/s[2-9]/r*/checkpoint/*"))
+		},
+		func(cfg *broker.Config) {
+			brokertest.CorruptFile(t, brokertest.NewestFile(t, cfg, "replicas/s1/r*/checkpoint/*"))
+		},
 		func(cfg *broker.Config) { require.NoError(t, os.RemoveAll(filepath.Join(cfg.DataDir, "replicas"))) },
 	} {
-		require.Eventually(t, func() bool { return metric(t, c.b[2], "chronik_raft_log_compactions_total") > 0 }, patience, 10*time.Millisecond)
-		c.stop(2)
-		ruin(&c.cfgs[2])
-		said := listen(&c.cfgs[2])
-		c.start(2)
-		require.NotZero(t, said.count("does not vote"))
-		whole(ctx, t, c.b[0], 3)
-		readAll(ctx, t, c.seeds(), acked)
-		require.Zero(t, sound.count("it has lost"), "what the new node was before does not count")
+		require.Eventually(t, func() bool { return brokertest.Metric(t, c.Nodes[2], "chronik_raft_log_compactions_total") > 0 }, tier.Timeout, 10*time.Millisecond)
+		c.Stop(2)
+		ruin(&c.Configs[2])
+		said := brokertest.CaptureLog(&c.Configs[2])
+		c.Start(2)
+		require.NotZero(t, said.Count("does not vote"))
+		brokertest.AwaitHealthy(ctx, t, c.Nodes[0], 3)
+		brokertest.ReadAll(ctx, t, c.Seeds(), acked)
+		require.Zero(t, sound.Count("it has lost"), "what the new node was before does not count")
 	}
 }
 
@@ -82,26 +69,26 @@ func TestNodeWithoutSoundCheckpointsStartsAnew(t *testing.T) {
 func TestNodeWithoutWhatASnapshotBroughtStartsAnew(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	c := startTrioWithShortLogs(ctx, t)
-	c.stop(2)
-	strip(t, c.cfgs[2].DataDir, broker.IdentityFile)
-	acked := produceTo(ctx, t, c.seeds(), 100)
-	c.cfgs[2].CheckpointInterval = time.Hour
-	c.start(2)
-	whole(ctx, t, c.b[0], 3)
-	c.stop(2)
-	newestFile(t, &c.cfgs[2], "raft/*/*/*/snapshot-[2-9]-*/*/*.gbsnap")
-	lost, err := filepath.Glob(filepath.Join(c.cfgs[2].DataDir, "replicas/s[2-9]"))
+	c := startWithShortLogs(ctx, t)
+	c.Stop(2)
+	strip(t, c.Configs[2].DataDir, broker.IdentityFile)
+	acked := brokertest.ProduceRecords(ctx, t, c.Seeds(), 100)
+	c.Configs[2].CheckpointInterval = time.Hour
+	c.Start(2)
+	brokertest.AwaitHealthy(ctx, t, c.Nodes[0], 3)
+	c.Stop(2)
+	brokertest.NewestFile(t, &c.Configs[2], "raft/*/*/*/snapshot-[2-9]-*/*/*.gbsnap")
+	lost, err := filepath.Glob(filepath.Join(c.Configs[2].DataDir, "replicas/s[2-9]"))
 	require.NoError(t, err)
 	for _, dir := range lost {
 		require.NoError(t, os.RemoveAll(dir))
 	}
-	said := listen(&c.cfgs[2])
-	c.start(2)
-	eventually(t, func() bool { return said.count("it has lost") > 0 }, "it notices")
-	readAll(ctx, t, c.seeds(), acked)
+	said := brokertest.CaptureLog(&c.Configs[2])
+	c.Start(2)
+	brokertest.Eventually(t, func() bool { return said.Count("it has lost") > 0 }, "it notices")
+	brokertest.ReadAll(ctx, t, c.Seeds(), acked)
 }
 
 // Goal: a node whose checkpoint is damaged, and that finds no other node, says what is wrong, leaves
@@ -112,24 +99,26 @@ func TestCheckpointsCanBePutBack(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			cfg := broker.Config{DataDir: t.TempDir()}
-			start := func() *broker.Broker { return startOn(t, vfs.OS(), func(c *broker.Config) { c.DataDir = cfg.DataDir }) }
+			start := func() *broker.Broker {
+				return brokertest.Start(t, brokertest.OnFS(vfs.OS()), func(c *broker.Config) { c.DataDir = cfg.DataDir })
+			}
 			b := start()
-			r := dial(t, b)
-			createTopic(t, r, "t", nil)
-			require.Zero(t, produceOne(r, "t", 0, records("a")).ErrorCode)
-			closeBroker(t, b)
-			file := newestFile(t, &cfg, "replicas/"+shard+"/r*/checkpoint/*")
+			r := brokertest.Dial(t, b)
+			r.CreateTopic("t", nil)
+			require.Zero(t, r.Produce("t", 0, brokertest.Batch("a")).ErrorCode)
+			brokertest.Stop(t, b)
+			file := brokertest.NewestFile(t, &cfg, "replicas/"+shard+"/r*/checkpoint/*")
 			sound, err := os.ReadFile(file)
 			require.NoError(t, err)
-			harm(t, file)
+			brokertest.CorruptFile(t, file)
 			disk := vfs.NewFault(vfs.OS())
 			cfg.FS = disk
-			require.ErrorContains(t, startFails(t, cfg), "damaged")
+			require.ErrorContains(t, brokertest.StartError(t, cfg), "damaged")
 			late := disk.Inject(vfs.Rule{Ops: vfs.OpMutating})
 			require.NoError(t, os.WriteFile(file, sound, 0o600))
 			b = start()
-			require.NotEmpty(t, fetchOne(dial(t, b), "t", 0, 0, 0).RecordBatches)
-			closeBroker(t, b)
+			require.NotEmpty(t, brokertest.Dial(t, b).Fetch("t", 0, 0, 0).RecordBatches)
+			brokertest.Stop(t, b)
 			require.Zero(t, late.Fired(), "writes of the node that had failed")
 		})
 	}
@@ -140,15 +129,17 @@ func TestCheckpointsCanBePutBack(t *testing.T) {
 func TestWhatWasPutBackIsForgotten(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	start := func() *broker.Broker { return startOn(t, vfs.OS(), func(cfg *broker.Config) { cfg.DataDir = dir }) }
-	closeBroker(t, start())
+	start := func() *broker.Broker {
+		return brokertest.Start(t, brokertest.OnFS(vfs.OS()), func(cfg *broker.Config) { cfg.DataDir = dir })
+	}
+	brokertest.Stop(t, start())
 	path := filepath.Join(dir, broker.IdentityFile)
 	raw, err := os.ReadFile(path)
 	require.NoError(t, err)
 	noted := bytes.Replace(raw, []byte(`"boots"`), []byte(`"unsound": {"shard": 1, "replica": 1, "what": "it is gone"}, "boots"`), 1)
 	require.NotEqual(t, raw, noted)
 	require.NoError(t, os.WriteFile(path, noted, 0o600))
-	closeBroker(t, start())
+	brokertest.Stop(t, start())
 	raw, err = os.ReadFile(path)
 	require.NoError(t, err)
 	require.NotContains(t, string(raw), "unsound")

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/actors/chaos"
 	"chronik/internal/tier"
 	"chronik/protocol/adminapi"
@@ -41,27 +42,26 @@ func metaRoles(c *adminapi.Cluster) map[int32]string {
 func TestAwayVoterOfTheMetadataIsReplaced(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrioWith(t, func(cfg *broker.Config) { cfg.ReplaceVoterAfter = time.Second })
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) { cfg.ReplaceVoterAfter = time.Second })
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cfg := nodeConfig(t)
-	cfg.Join, cfg.ReplaceVoterAfter = []string{c.b[0].Addrs().Gossip, c.b[1].Addrs().Gossip}, time.Second
-	late, err := broker.Start(ctx, cfg)
-	require.NoError(t, err)
-	defer closeBroker(t, late)
-	require.Equal(t, "non-voter", metaRoles(status(ctx, t, late))[late.NodeID()])
+	cfg := brokertest.Config(t, brokertest.Small)
+	cfg.Join, cfg.ReplaceVoterAfter = []string{c.Nodes[0].Addrs().Gossip, c.Nodes[1].Addrs().Gossip}, time.Second
+	late := brokertest.StartConfig(t, cfg)
+	defer brokertest.Stop(t, late)
+	require.Equal(t, "non-voter", metaRoles(brokertest.Status(ctx, t, late))[late.NodeID()])
 
 	// The first node whose address others join by stays.
-	gone, goneID := 1, c.b[1].NodeID()
-	c.stop(gone)
-	eventually(t, func() bool {
-		roles := metaRoles(status(ctx, t, late))
+	gone, goneID := 1, c.Nodes[1].NodeID()
+	c.Stop(gone)
+	brokertest.Eventually(t, func() bool {
+		roles := metaRoles(brokertest.Status(ctx, t, late))
 		return roles[late.NodeID()] == "voter" && roles[goneID] == ""
 	}, "the node that follows votes instead")
-	next := c.b[2].NodeID()
-	c.stop(2)
-	eventually(t, func() bool {
-		for _, n := range status(ctx, t, late).Nodes {
+	next := c.Nodes[2].NodeID()
+	c.Stop(2)
+	brokertest.Eventually(t, func() bool {
+		for _, n := range brokertest.Status(ctx, t, late).Nodes {
 			if n.ID == next {
 				return n.Fenced // a change of the metadata, by two of three voters
 			}
@@ -71,21 +71,20 @@ func TestAwayVoterOfTheMetadataIsReplaced(t *testing.T) {
 
 	// They come back and follow with new replicas. One that is replaced in the moment
 	// in which it comes back must start again.
-	c.start(gone)
-	require.Equal(t, goneID, c.b[gone].NodeID())
-	c.start(2)
-	eventually(t, func() bool {
-		for i, b := range c.b {
+	c.Start(gone)
+	require.Equal(t, goneID, c.Nodes[gone].NodeID())
+	c.Start(2)
+	brokertest.Eventually(t, func() bool {
+		for i, b := range c.Nodes {
 			select {
 			case err := <-b.Fatal():
 				require.ErrorIs(t, err, broker.ErrSuperseded)
-				c.stop(i)
-				c.start(i)
+				c.Restart(i)
 				return false
 			default:
 			}
 			var st adminapi.Cluster
-			code, _ := adminRequest(ctx, t, b, http.MethodGet, "/api/v1/cluster", nil, &st)
+			code, _ := brokertest.JSON(ctx, t, b, http.MethodGet, "/api/v1/cluster", nil, &st)
 			roles := metaRoles(&st)
 			if code != http.StatusOK || st.Controller < 0 || len(roles) != 4 || slices.Contains(slices.Collect(maps.Values(roles)), "leaving") {
 				return false
@@ -93,11 +92,11 @@ func TestAwayVoterOfTheMetadataIsReplaced(t *testing.T) {
 		}
 		return true
 	})
-	dirs, err := os.ReadDir(filepath.Join(c.cfgs[gone].DataDir, "replicas", "s1"))
+	dirs, err := os.ReadDir(filepath.Join(c.Configs[gone].DataDir, "replicas", "s1"))
 	require.NoError(t, err)
 	require.Len(t, dirs, 1, "the old replica's data are removed")
-	cl := client(t, c.b[gone])
-	_, err = createWithin(ctx, kadm.NewClient(cl), 3, 3, nil, "t")
+	cl := brokertest.Client(t, c.Nodes[gone])
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 3, 3, nil, "t")
 	require.NoError(t, err)
 	for i := range 10 {
 		require.NoError(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: fmt.Append(nil, i)}).FirstErr())
@@ -109,31 +108,30 @@ func TestAwayVoterOfTheMetadataIsReplaced(t *testing.T) {
 func TestRunningNodeLearnsThatItsVoterIsReplaced(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	follower := -1
-	for i, b := range c.b {
-		if b.NodeID() != status(ctx, t, b).Controller {
+	for i, b := range c.Nodes {
+		if b.NodeID() != brokertest.Status(ctx, t, b).Controller {
 			follower = i
 		}
 	}
-	other, id := c.b[(follower+1)%3], c.b[follower].NodeID()
-	require.NoError(t, other.RemoveMetaReplica(ctx, id))
+	other, id := c.Nodes[(follower+1)%3], c.Nodes[follower].NodeID()
+	require.NoError(t, brokertest.Inspect(other).RemoveMetaReplica(ctx, id))
 	select {
-	case err := <-c.b[follower].Fatal():
+	case err := <-c.Nodes[follower].Fatal():
 		require.ErrorIs(t, err, broker.ErrSuperseded)
 	case <-ctx.Done():
 		t.Fatal("the node believes that it still has a replica")
 	}
-	c.stop(follower)
-	c.start(follower)
-	eventually(t, func() bool {
-		roles := metaRoles(status(ctx, t, other))
+	c.Restart(follower)
+	brokertest.Eventually(t, func() bool {
+		roles := metaRoles(brokertest.Status(ctx, t, other))
 		return len(roles) == 3 && roles[id] == "voter"
 	})
-	cl := client(t, c.b[follower])
-	_, err := createWithin(ctx, kadm.NewClient(cl), 3, 3, nil, "t")
+	cl := brokertest.Client(t, c.Nodes[follower])
+	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(cl), 3, 3, nil, "t")
 	require.NoError(t, err)
 }
 
@@ -142,19 +140,18 @@ func TestRunningNodeLearnsThatItsVoterIsReplaced(t *testing.T) {
 func TestNodeWithoutAVoteLearnsThatItIsReplaced(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cfg := c.joiner()
+	cfg := c.JoinConfig()
 	cfg.Chaos = true
-	late, err := broker.Start(ctx, cfg)
-	require.NoError(t, err)
-	defer closeBroker(t, late)
-	was := c.b[0].MetaReplicaOf(late.NodeID())
-	inject(t, late, chaos.Request{Target: "link/*", Fault: chaos.Drop, Direction: "in", For: chaos.Duration(time.Hour)})
-	require.NoError(t, c.b[0].RemoveMetaReplica(ctx, late.NodeID()))
-	eventually(t, func() bool { return c.b[0].MetaReplicaOf(late.NodeID()) != was })
-	clearFaults(t, late)
+	late := brokertest.StartConfig(t, cfg)
+	defer brokertest.Stop(t, late)
+	was := brokertest.Inspect(c.Nodes[0]).MetaReplicaOf(late.NodeID())
+	brokertest.InjectFault(t, late, chaos.Request{Target: "link/*", Fault: chaos.Drop, Direction: "in", For: chaos.Duration(time.Hour)})
+	require.NoError(t, brokertest.Inspect(c.Nodes[0]).RemoveMetaReplica(ctx, late.NodeID()))
+	brokertest.Eventually(t, func() bool { return brokertest.Inspect(c.Nodes[0]).MetaReplicaOf(late.NodeID()) != was })
+	brokertest.ClearFaults(t, late)
 	select {
 	case err := <-late.Fatal():
 		require.ErrorIs(t, err, broker.ErrSuperseded)
@@ -169,15 +166,14 @@ func TestNodeWithoutAVoteLearnsThatItIsReplaced(t *testing.T) {
 func TestR20StrayReplicasAreRemoved(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	cfg := nodeConfig(t)
-	b, err := broker.Start(t.Context(), cfg)
-	require.NoError(t, err)
-	cl := client(t, b)
-	_, err = createWithin(t.Context(), kadm.NewClient(cl), 1, 1, nil, "t")
+	cfg := brokertest.Config(t, brokertest.Small)
+	b := brokertest.StartConfig(t, cfg)
+	cl := brokertest.Client(t, b)
+	_, err := brokertest.CreateTopic(t.Context(), kadm.NewClient(cl), 1, 1, nil, "t")
 	require.NoError(t, err)
 	r := &kgo.Record{Topic: "t", Value: []byte("v")}
 	require.NoError(t, cl.ProduceSync(t.Context(), r).FirstErr())
-	closeBroker(t, b)
+	brokertest.Stop(t, b)
 	root := filepath.Join(cfg.DataDir, "replicas")
 	shards, err := os.ReadDir(root)
 	require.NoError(t, err)
@@ -186,15 +182,14 @@ func TestR20StrayReplicasAreRemoved(t *testing.T) {
 	for _, dir := range append(kept, stray) {
 		require.NoError(t, os.MkdirAll(dir, 0o750))
 	}
-	b, err = broker.Start(t.Context(), cfg)
-	require.NoError(t, err)
-	defer closeBroker(t, b)
+	b = brokertest.StartConfig(t, cfg)
+	defer brokertest.Stop(t, b)
 	_, err = os.Stat(stray)
 	require.ErrorIs(t, err, os.ErrNotExist)
 	for _, dir := range kept {
 		require.DirExists(t, dir, "an id that was never given is not known to be gone")
 	}
-	readAll(t.Context(), t, kgo.SeedBrokers(b.Addrs().Kafka), map[spot]string{{r.Partition, r.Offset}: "v"})
+	brokertest.ReadAll(t.Context(), t, kgo.SeedBrokers(b.Addrs().Kafka), brokertest.Acked{brokertest.PositionOf(r): "v"})
 }
 
 // Goal: the loss of some shards' majority does not take the others along when a node is
@@ -203,20 +198,18 @@ func TestR20StrayReplicasAreRemoved(t *testing.T) {
 func TestNodeServesBesideALostShard(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := startTrio(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := brokertest.StartCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cfg := c.joiner()
-	late, err := broker.Start(ctx, cfg)
-	require.NoError(t, err)
-	cl := client(t, c.b[0])
-	own := c.b[0].NodeID()
+	cfg := c.JoinConfig()
+	late := brokertest.StartConfig(t, cfg)
+	cl := brokertest.Client(t, c.Nodes[0])
+	own := c.Nodes[0].NodeID()
 	require.NoError(t, createAt(ctx, t, cl, "own", [][]int32{{own}}))
-	require.NoError(t, createAt(ctx, t, cl, "lost", [][]int32{{own, c.b[2].NodeID(), late.NodeID()}}))
-	closeBroker(t, late)
-	c.stop(2)
-	c.stop(0)
-	c.start(0)
-	require.NoError(t, client(t, c.b[0]).ProduceSync(ctx, &kgo.Record{Topic: "own", Value: []byte("v")}).FirstErr())
-	require.Contains(t, ready(t, c.b[0]), "most of their voters are away")
+	require.NoError(t, createAt(ctx, t, cl, "lost", [][]int32{{own, c.Nodes[2].NodeID(), late.NodeID()}}))
+	brokertest.Stop(t, late)
+	c.Stop(2)
+	c.Restart(0)
+	require.NoError(t, brokertest.Client(t, c.Nodes[0]).ProduceSync(ctx, &kgo.Record{Topic: "own", Value: []byte("v")}).FirstErr())
+	require.Contains(t, brokertest.AwaitReady(t, c.Nodes[0]), "most of their voters are away")
 }

@@ -7,18 +7,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 )
 
 const (
 	// wakeMaxWait is how long a fetch may wait for its record: no test waits for that.
-	wakeMaxWait = 10 * patience
+	wakeMaxWait = 10 * tier.Timeout
 	wakeTopic   = "wake"
 )
 
@@ -34,13 +34,13 @@ func newWaiter(ctx context.Context, tb testing.TB, b *broker.Broker, partitions 
 	tb.Helper()
 	w := &waiter{partitions: partitions}
 	var err error
-	w.producer, err = newClient(kgo.SeedBrokers(b.Addrs().Kafka), kgo.DefaultProduceTopic(wakeTopic),
+	w.producer, err = brokertest.NewClient(kgo.SeedBrokers(b.Addrs().Kafka), kgo.DefaultProduceTopic(wakeTopic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 	require.NoError(tb, err)
 	tb.Cleanup(w.producer.Close)
-	_, err = createWithin(ctx, kadm.NewClient(w.producer), partitions, 1, nil, wakeTopic)
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(w.producer), partitions, 1, nil, wakeTopic)
 	require.NoError(tb, err)
-	w.consumer, err = newClient(kgo.SeedBrokers(b.Addrs().Kafka), kgo.ConsumeTopics(wakeTopic),
+	w.consumer, err = brokertest.NewClient(kgo.SeedBrokers(b.Addrs().Kafka), kgo.ConsumeTopics(wakeTopic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(wakeMaxWait), kgo.FetchMinBytes(1))
 	require.NoError(tb, err)
 	tb.Cleanup(w.consumer.Close)
@@ -78,9 +78,9 @@ func TestOneRecordWakesAWaitingClient(t *testing.T) {
 	t.Parallel()
 	for _, partitions := range []int32{1, 12} {
 		t.Run(fmt.Sprint(partitions), func(t *testing.T) {
-			b := start(t, t.TempDir())
-			defer closeBroker(t, b)
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			b := brokertest.Start(t)
+			defer brokertest.Stop(t, b)
+			ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 			defer cancel()
 			w := newWaiter(ctx, t, b, partitions)
 			for range 3 * partitions {
@@ -95,11 +95,7 @@ func TestOneRecordWakesAWaitingClient(t *testing.T) {
 func BenchmarkWake(b *testing.B) {
 	for _, partitions := range []int32{1, 12} {
 		b.Run(fmt.Sprintf("partitions=%d", partitions), func(b *testing.B) {
-			node, err := broker.Start(b.Context(), broker.Config{
-				DataDir: b.TempDir(), KafkaAddr: "127.0.0.1:0", AdminAddr: "127.0.0.1:0", RaftAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0", Logger: zerolog.Nop(),
-			})
-			require.NoError(b, err)
-			defer func() { require.NoError(b, node.Close(context.Background())) }()
+			node := brokertest.Start(b, brokertest.Quiet)
 			w := newWaiter(b.Context(), b, node, partitions)
 			w.roundTrip(b.Context(), b)
 			var acked, delivered []time.Duration

@@ -4,12 +4,12 @@ var actorBugs = []bug{
 	{
 		name: "a start that has failed leaves Raft and its log at work", file: "actors/broker/broker.go",
 		right: "b.storage.close() //nolint:errcheck // the start's error is reported", wrong: "",
-		test: "TestCheckpointsCanBePutBack",
+		test: "TestCheckpointsCanBePutBack", in: "actors/broker/integration/cluster",
 	},
 	{
 		name: "a directory is given up while a replica is loaded from it", file: "actors/broker/broker.go",
 		right: "\t\tb.node.AwaitJobs()\n", wrong: "",
-		test: "TestFailedStartKeepsADirectoryInUse",
+		test: "TestFailedStartKeepsADirectoryInUse", in: "actors/broker/integration/storage",
 	},
 	{
 		name: "the controller undoes what a rebalance has begun", file: "actors/control/controller/actor.go",
@@ -59,7 +59,7 @@ var actorBugs = []bug{
 	{
 		name: "records are told as deleted when the time is up", file: "actors/serve/handlers/delete_records.go",
 		right: "\t\t\t\tres, ok := results[at]\n\t\t\t\tif !ok {\n\t\t\t\t\tres.Err = commit.ErrUnknownOutcome\n\t\t\t\t}\n", wrong: "\t\t\t\tres := results[at]\n",
-		test: "TestWhatHasNoOutcomeIsNoSuccess", in: "actors/broker",
+		test: "TestWhatHasNoOutcomeIsNoSuccess", in: "actors/broker/integration/kafka",
 	},
 	{
 		name: "request times are in milliseconds", file: "actors/serve/conn/write.go",
@@ -124,6 +124,6 @@ var actorBugs = []bug{
 	{
 		name: "a stray replica that cannot be removed stops the start", file: "actors/node/lifecycle/register.go",
 		right: "l.removeNowOrLater(l.removeStrays)", wrong: "if err := l.removeStrays(); err != nil { return err }",
-		test: "TestGarbageThatStaysIsInNobodysWay", in: "actors/broker",
+		test: "TestGarbageThatStaysIsInNobodysWay", in: "actors/broker/integration/storage",
 	},
 }

@@ -1,0 +1,40 @@
+package manual_test
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Every package is named in ARCHITECTURE.md.
+func TestArchitectureNamesEveryPackage(t *testing.T) {
+	t.Parallel()
+	root := filepath.Join("..", "..")
+	doc, err := os.ReadFile(filepath.Join(root, "ARCHITECTURE.md"))
+	require.NoError(t, err)
+	err = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if d.IsDir() && (strings.HasPrefix(d.Name(), ".") && d.Name() != ".." || d.Name() == "testdata") {
+			return filepath.SkipDir
+		}
+		if files, _ := filepath.Glob(filepath.Join(path, "*.go")); d.IsDir() && len(files) > 0 {
+			rel, err := filepath.Rel(root, path)
+			require.NoError(t, err)
+			if rel == "." {
+				rel = "chronik"
+			}
+			top, _, _ := strings.Cut(rel, string(filepath.Separator))
+			if !strings.Contains(string(doc), "`"+rel+"`") && top != "chaos" && top != "bench" && top != "examples" {
+				t.Errorf("package %s is not in ARCHITECTURE.md", rel)
+			}
+		}
+		return nil
+	})
+	require.NoError(t, err)
+}

@@ -24,7 +24,9 @@ type schemas struct {
 	err      error
 }
 
-func (s *schemas) failf(format string, a ...any) { s.err = errors.Join(s.err, fmt.Errorf(format, a...)) }
+func (s *schemas) failf(format string, a ...any) {
+	s.err = errors.Join(s.err, fmt.Errorf(format, a...))
+}
 
 // of returns the schema of a type. Structs become components.
 func (s *schemas) of(t reflect.Type) object {

@@ -10,17 +10,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Rules are the ACLs of a cluster at one moment. Other rules are other [Rules]: as long as
-// the pointer is the same, so are the answers.
+// Rules is an immutable snapshot of a cluster's ACLs. Results can be cached for as long as the
+// pointer is the same.
 type Rules struct {
 	all []*ACL
-	// The index is made when somebody asks for the first time: many nodes never do.
+	// The index is built on first use, because many nodes never need it.
 	once  sync.Once
 	types [kmsg.ACLResourceTypeUser + 1]patterns
 }
 
-// NewRules returns the rules that ACLs make. They must be sorted by [ACL.Compare], each once,
-// and never change again.
+// NewRules returns the rules for a list of ACLs, which must be sorted by [ACL.Compare], free of
+// duplicates and never modified afterwards.
 func NewRules(sorted []*ACL) *Rules { return &Rules{all: sorted} }
 
 // All returns the ACLs, sorted.
@@ -31,8 +31,8 @@ func (r *Rules) All() []*ACL {
 	return r.all
 }
 
-// With returns the rules after some were added and then some removed; r itself if that changes
-// nothing. What is there already, or not there, changes nothing.
+// With returns the rules after adding and then removing ACLs, or r itself if nothing changes.
+// Adding an existing ACL or removing a missing one has no effect.
 func (r *Rules) With(add, remove []ACL) *Rules {
 	all := edit(edit(r.All(), add, true), remove, false)
 	if len(all) == len(r.All()) && slices.Equal(all, r.All()) {
@@ -41,7 +41,7 @@ func (r *Rules) With(add, remove []ACL) *Rules {
 	return NewRules(all)
 }
 
-// edit returns sorted ACLs with those of others that are not among them, or without these.
+// edit returns the sorted list with others added or removed.
 func edit(all []*ACL, others []ACL, add bool) []*ACL {
 	if len(others) == 0 {
 		return all
@@ -75,7 +75,7 @@ type patterns struct {
 	prefixes []prefix // sorted by text
 }
 
-// prefix is what the names of resources begin with.
+// prefix is a prefixed resource pattern.
 type prefix struct {
 	text string
 	// parent is the index of the longest other prefix that this one begins with, -1 if
@@ -84,9 +84,9 @@ type prefix struct {
 	rules  []rule
 }
 
-// rule is an ACL of a user, ready to be applied. Those of one pattern are sorted by user.
+// rule is a parsed ACL of a user. The rules of one pattern are sorted by user.
 type rule struct {
-	user       string // * is everybody
+	user       string // * matches every user
 	hosts      netip.Prefix
 	anyHost    bool
 	operations Operations
@@ -123,8 +123,8 @@ func (p *patterns) add(a *ACL, rules []rule) {
 	}
 }
 
-// rulesOf returns the rules of one pattern, never nil. An ACL for what is no user, or for a
-// host that is no address, applies to nobody, but there it is.
+// rulesOf returns the rules of one pattern, never nil. An ACL whose principal is not a user or
+// whose host is not an address matches no client, but the resource still counts as having an ACL.
 func rulesOf(acls []*ACL) []rule {
 	rules := make([]rule, 0, len(acls))
 	for _, a := range acls {
@@ -151,10 +151,10 @@ func hostsOf(host string) (netip.Prefix, bool) {
 	return netip.PrefixFrom(addr, addr.BitLen()), true
 }
 
-// verdict is what the rules for a resource say to a client.
+// verdict is the result of the rules of a resource for one client.
 type verdict struct {
 	allow, deny Operations
-	covered     bool // there are rules, be it for others
+	covered     bool // the resource has rules, possibly only for other users
 }
 
 func (r *Rules) judge(c Client, kind kmsg.ACLResourceType, name string) (v verdict) {
@@ -165,9 +165,9 @@ func (r *Rules) judge(c Client, kind kmsg.ACLResourceType, name string) (v verdi
 	p := &r.types[kind]
 	v.apply(c, p.wildcard)
 	v.apply(c, p.literal[name])
-	// Of all prefixes up to the name in order, the last one is either one of the name's, and
-	// the longest, or begins with all of those: what comes between a prefix and the name
-	// begins with the prefix, too.
+	// The last prefix that sorts at or before the name is either the name's longest prefix or
+	// extends all of its prefixes, because every string between a prefix and the name starts with
+	// that prefix. Its parent chain therefore contains every match.
 	at, found := slices.BinarySearchFunc(p.prefixes, name, func(p prefix, name string) int { return strings.Compare(p.text, name) })
 	if !found {
 		at--

@@ -7,11 +7,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TypeWords are what people call the types of resources, from Kafka's lowest number on.
+// TypeWords are the display names of the resource types, in the order of Kafka's codes.
 var TypeWords = [...]string{"topic", "group", "cluster", "transaction", "token", "user"}
 
-// ResourceText returns a resource as people write it: "topic:orders", with an asterisk for all
-// that begins so.
+// ResourceText formats a resource as in "topic:orders", with a trailing asterisk for a prefixed
+// pattern.
 func ResourceText(kind kmsg.ACLResourceType, pattern kmsg.ACLResourcePatternType, name string) string {
 	at := int(kind - kmsg.ACLResourceTypeTopic)
 	switch {
@@ -25,7 +25,7 @@ func ResourceText(kind kmsg.ACLResourceType, pattern kmsg.ACLResourcePatternType
 	return TypeWords[at] + ":" + name
 }
 
-// OperationText returns the word for an operation.
+// OperationText returns the display name of an operation.
 func OperationText(op kmsg.ACLOperation) string {
 	if op == TwoPhaseCommit {
 		return "two-phase-commit"
@@ -33,7 +33,7 @@ func OperationText(op kmsg.ACLOperation) string {
 	return strings.ReplaceAll(strings.ToLower(op.String()), "_", "-")
 }
 
-// Text returns the ACL as a sentence's part.
+// Text formats the ACL for use in a message.
 func (a *ACL) Text() string {
 	s := fmt.Sprintf("%s %s %s %s", strings.ToLower(a.Permission.String()), a.Principal, OperationText(a.Operation), ResourceText(a.Type, a.Pattern, a.Name))
 	if a.Host != Wildcard {

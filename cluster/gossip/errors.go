@@ -13,7 +13,7 @@ var (
 	ErrForeignCluster = errors.New("another cluster")
 	// ErrKeys is wrapped when a peer and this node cannot read each other.
 	ErrKeys = errors.New("gossip keys differ")
-	// ErrNoAnswer is wrapped when a peer closed the connection without a word.
+	// ErrNoAnswer is wrapped when a peer closed the connection without responding.
 	ErrNoAnswer = errors.New("no response to the join request")
 	// ErrNameTaken is wrapped when another live process uses this node's name. Fatal.
 	ErrNameTaken = errors.New("node name is taken")
@@ -49,7 +49,7 @@ func (e *JoinError) Unwrap() []error {
 	return out
 }
 
-// classify turns what memberlist says, which is only text, into our errors.
+// classify maps memberlist's untyped errors to this package's errors by their text.
 func classify(err error) error {
 	text := err.Error()
 	has := func(parts ...string) bool {

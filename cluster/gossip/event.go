@@ -1,6 +1,6 @@
 package gossip
 
-// Member is another node, as it was last heard of.
+// Member is the last known state of another node.
 type Member struct {
 	Node
 	Addr string // host:port of its gossip
@@ -10,12 +10,12 @@ type Member struct {
 type Event interface{ event() }
 
 type (
-	// Seen is a node that was not there before: new, back, or no longer refused.
+	// Seen is a node that has become visible: it is new, has returned, or is no longer rejected.
 	Seen struct {
 		Seq    uint64 // orders Seen, Changed and Gone of one Gossip
 		Member Member
 	}
-	// Changed is a node with new facts; a higher boot epoch means that it was restarted.
+	// Changed is a node with new attributes; a higher boot epoch means that it has restarted.
 	Changed struct {
 		Seq    uint64
 		Member Member
@@ -26,11 +26,11 @@ type (
 		Member  Member // as last heard of
 		Foreign bool   // it belongs to another cluster
 	}
-	// Refused is a node that was kept out. Repetitions are not reported for a while.
+	// Refused is a node that was rejected. Repeated rejections are rate-limited.
 	Refused struct {
 		Peer   string // name, empty if unknown
 		Addr   string
-		Reason string // a sentence for people
+		Reason string // for display
 	}
 	// Stranger is a live node of another cluster than ours. It is reported each time that
 	// an exchange shows it.
@@ -43,7 +43,7 @@ type (
 		Name   string
 		Ours   string // gossip address
 		Theirs string
-		Fatal  bool // this process is the newcomer: peers reject it for ever, and it must end
+		Fatal  bool // this process is the newer one: peers reject it, and it must exit
 	}
 )
 

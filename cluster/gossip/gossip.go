@@ -15,7 +15,7 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// Gossip is this node's part in gossip. All methods are safe for any goroutine.
+// Gossip is this node's gossip endpoint. All methods are goroutine-safe.
 type Gossip struct {
 	list    *memberlist.Memberlist
 	table   *table
@@ -28,9 +28,9 @@ type Gossip struct {
 
 	joinMu  sync.Mutex // one join at a time
 	keyMu   sync.Mutex // one change of the keyring at a time
-	factsMu sync.Mutex // one change of this node's facts at a time
+	factsMu sync.Mutex // one change of this node's attributes at a time
 
-	kick    chan struct{} // facts have changed
+	kick    chan struct{} // the attributes have changed
 	stop    chan struct{}
 	stopped sync.WaitGroup
 
@@ -39,12 +39,11 @@ type Gossip struct {
 	closed atomic.Bool
 }
 
-// announceMax bounds how long changed facts wait to be sent to the first peer.
+// announceMax limits the wait for changed attributes to be sent to the first peer.
 const announceMax = time.Second
 
-// Open listens and takes part; it joins nobody. The errors are sentences for an
-// operator: an address that cannot be bound or advertised, keys or facts that
-// are not valid. Close it with [Gossip.Shutdown].
+// Open starts listening but does not join any peer. It returns an error for an address that cannot
+// be bound or advertised, and for invalid keys or attributes. Close it with [Gossip.Shutdown].
 func Open(opts Options) (*Gossip, error) {
 	opts.ensureDefaults()
 	if err := opts.validate(); err != nil {
@@ -142,16 +141,16 @@ func (g *Gossip) start(tr *transport, logger *log.Logger) error {
 // Addr returns the gossip address that peers use, with the real port.
 func (g *Gossip) Addr() string { return g.addr }
 
-// Self returns what this node tells about itself now.
+// Self returns this node's current attributes.
 func (g *Gossip) Self() Node { return g.table.self.Load().Node }
 
-// Members returns the other nodes that are there, by name, and the Seq up to
-// which events are contained in the list.
+// Members returns the other live nodes, sorted by name, and the Seq of the last event that the list
+// reflects.
 func (g *Gossip) Members() ([]Member, uint64) { return g.table.list() }
 
-// Update replaces what this node tells about itself. It does not wait until
-// others know. Name and boot epoch are fixed, and so is a cluster id once it is
-// set; facts that do not fit are refused with a sentence.
+// Update replaces this node's attributes without waiting for peers to receive them. The name and
+// boot epoch cannot change, nor can a cluster ID once it is set. Attributes that exceed the size
+// limit are rejected.
 func (g *Gossip) Update(n Node) error {
 	if g.closed.Load() {
 		return ErrClosed
@@ -175,18 +174,17 @@ func (g *Gossip) Update(n Node) error {
 	return nil
 }
 
-// tell has the facts sent.
+// tell schedules an announcement of the attributes.
 func (g *Gossip) tell() {
 	select {
 	case g.kick <- struct{}{}:
-	default: // the next round takes the newest facts
+	default: // the pending announcement sends the latest attributes
 	}
 }
 
-// announce sends changed facts. It is the only caller of UpdateNode, which
-// blocks and must not run twice at a time. The library drops the facts, and runs
-// into the timeout, if it contradicts a suspicion in the same moment: then nobody
-// would ever hear of them, so it is repeated.
+// announce sends changed attributes. It serializes calls of UpdateNode, which blocks and must not
+// run concurrently. memberlist drops the update and times out if it refutes a suspicion at the same
+// moment, so a failed update is retried.
 func (g *Gossip) announce() {
 	defer g.stopped.Done()
 	for {
@@ -212,10 +210,9 @@ func (g *Gossip) endAnnounce() {
 	g.stopped.Wait()
 }
 
-// Leave says goodbye, so that peers do not take the end for a failure. It waits
-// up to timeout for the word to get out. That it does not is no error: peers find
-// out by probing, and those that leave in the same moment do not listen any more.
-// Afterwards only Shutdown makes sense.
+// Leave announces a graceful shutdown, so that peers do not treat it as a failure. It waits up to
+// timeout for the announcement to be sent. A timeout is not an error: peers find out by probing,
+// and those that leave at the same moment no longer listen. Only Shutdown may follow.
 func (g *Gossip) Leave(timeout time.Duration) error {
 	g.lifeMu.Lock()
 	defer g.lifeMu.Unlock()
@@ -267,11 +264,11 @@ func newKeyring(keys [][]byte) (*memberlist.Keyring, error) {
 	return memberlist.NewKeyring(own, own[0])
 }
 
-// errPlain is returned for keys of a node that was started without.
+// errPlain is returned by SetKeys on a node that was started without keys.
 var errPlain = errors.New("gossip is not encrypted: start the node with a key first")
 
-// SetKeys replaces the keys: the first encrypts, all of them decrypt. Rotation: a
-// new key comes last on all nodes, then first on all, and then the old one goes.
+// SetKeys replaces the keys: the first encrypts, all decrypt. To rotate, append the new key on all
+// nodes, then move it first on all nodes, then remove the old one.
 func (g *Gossip) SetKeys(keys [][]byte) error {
 	if g.keyring == nil || len(keys) == 0 {
 		return errPlain
@@ -289,9 +286,9 @@ func (g *Gossip) SetKeys(keys [][]byte) error {
 	if err := g.keyring.UseKey(keys[0]); err != nil {
 		return err
 	}
-	// The library removes from the middle in place, under the eyes of readers.
-	// From the end it does not. A packet that needs another key meanwhile is lost,
-	// like any packet.
+	// memberlist removes a key from the middle in place, which races with readers; removing from
+	// the end is safe. A packet that needs a removed key in the meantime is dropped like any lost
+	// packet.
 	for _, k := range slices.Backward(slices.Clone(g.keyring.GetKeys())[1:]) {
 		if err := g.keyring.RemoveKey(k); err != nil {
 			return err

@@ -9,18 +9,17 @@ import (
 	"time"
 )
 
-// confirmEvery is the pause between two looks at what a peer shows.
+// confirmEvery is the interval between checks of whether a peer lists this process.
 const confirmEvery = 200 * time.Millisecond
 
-// Join meets the nodes at the given addresses (host:port; names are resolved
-// here, all their addresses are tried) and waits until a peer shows this
-// process. It blocks, for seconds at unreachable addresses: run it on a
-// goroutine. ctx ends it between two addresses.
+// Join contacts the nodes at the given host:port addresses, trying every IP address of a name, and
+// waits until a peer lists this process. It can block for seconds at an unreachable address. ctx is
+// checked between addresses.
 //
-// It returns how many addresses were reached. The error, also with some reached,
-// is a [*JoinError] with the reason of each that was not, or wraps
-// [ErrNameTaken] (fatal; a Conflict event was handed over) or [ErrUnconfirmed].
-// Our own addresses are left out silently; memberlist would report that it has joined itself.
+// It returns the number of addresses reached. Even if some were reached, the error can be a
+// [*JoinError] with the cause for each of the others, or wrap [ErrNameTaken] (fatal; a Conflict
+// event was delivered) or [ErrUnconfirmed]. This node's own addresses are skipped, because
+// memberlist would report a successful join with itself.
 func (g *Gossip) Join(ctx context.Context, addrs []string) (int, error) {
 	g.joinMu.Lock()
 	defer g.joinMu.Unlock()
@@ -92,7 +91,7 @@ func (g *Gossip) exchange(at string) error {
 		return nil
 	}
 	err = classify(err)
-	if g.seal != nil && errors.Is(err, ErrKeys) { // it was not known to have keys, and reads nothing else
+	if g.seal != nil && errors.Is(err, ErrKeys) { // the peer turns out to require encryption
 		g.seal.insisted.Store(&at)
 		defer g.seal.insisted.Store(nil)
 		if _, err := g.list.Join([]string{at}); err != nil {
@@ -145,7 +144,7 @@ func (g *Gossip) confirm(ctx context.Context, peers []string) error {
 		if late {
 			return g.unconfirmed(r.addr)
 		}
-		if turn > 0 { // the first look comes at once: the peer's answer preceded our merge
+		if turn > 0 { // check again immediately the first time: the peer responded before it merged our state
 			select {
 			case <-ctx.Done():
 				return fmt.Errorf("%w: %w", ErrUnconfirmed, ctx.Err())

@@ -26,7 +26,7 @@ type Options struct {
 	// Label names the cluster among others on the same network, at most 200
 	// bytes; nodes with different labels do not understand each other. Optional.
 	Label string
-	// Self is what this node tells about itself.
+	// Self holds the attributes that this node gossips.
 	Self Node
 	// Admission restricts the clusters that this node meets while it has no
 	// cluster id. Default: it meets any.
@@ -34,12 +34,12 @@ type Options struct {
 	// Keys encrypt gossip: AES keys of 16, 24 or 32 bytes, the first one
 	// encrypts, all of them decrypt. Empty: plain text.
 	Keys [][]byte
-	// PlainToo lets nodes without keys take part, while the nodes of a cluster get theirs
-	// one after the other. Who has keys is still spoken to with them.
+	// PlainToo also allows nodes without keys, for a rolling switch to encryption. Messages to
+	// nodes that have keys are still encrypted.
 	PlainToo bool
 	// Profile sets the pace. Default: Tuned.
 	Profile Profile
-	// Events receives every change. It is called with locks held: it may only hand over.
+	// Events receives every change. It is called with locks held and must not block.
 	Events func(Event)
 	// Faults cuts this node off from others, for tests and chaos. Default: none.
 	Faults *Faults
@@ -93,12 +93,12 @@ func (o *Options) label() string {
 	return labelBase + "/" + o.Label
 }
 
-// Profile sets how fast gossip notices and how much it costs.
+// Profile sets the speed and cost of failure detection.
 type Profile struct {
 	ProbeInterval    time.Duration // each node probes one other that often
 	ProbeTimeout     time.Duration // for the answer; below 100 ms a loaded machine looks dead
 	SuspicionMult    int           // probe intervals from suspect to gone; with n nodes, above ten, log10(n) times as many
-	SuspicionMaxMult int           // times that, while nobody confirms the suspicion
+	SuspicionMaxMult int           // multiplies that while no other node confirms the suspicion
 	GossipInterval   time.Duration
 	PushPullInterval time.Duration // full exchange with one peer
 	TCPTimeout       time.Duration // of dial and of exchange

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// shard is what the host knows about one started replica beside Dragonboat.
+// shard is the host's own state for one started replica.
 type shard struct {
 	replicaID uint64
 	nonVoting bool // was added as one
@@ -26,7 +26,7 @@ type shard struct {
 	origin   map[uint64]string
 	term     uint64 // of progress
 	match    map[uint64]*follower
-	scarce   bool               // see setRoomless
+	scarce   bool               // see setDiskFull
 	promises map[uint64]Promise // by replica
 	filled   map[uint64]uint64  // see noteFilled
 	cut      uint64             // see noteCut
@@ -41,8 +41,8 @@ func (s *shard) applied() uint64 {
 	return 0
 }
 
-// matchBelow returns how far the follower has come whose next entry has that index:
-// the last one before it to which one has told to have come, or the index before it.
+// matchBelow estimates the match index of the follower whose next entry is next: the highest match
+// index below it, or next-1 if there is none.
 func (s *shard) matchBelow(next uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -58,7 +58,7 @@ func (s *shard) matchBelow(next uint64) uint64 {
 	return nearest
 }
 
-// follower is what the leader has heard from one of the others.
+// follower is the leader's record of another replica.
 type follower struct {
 	match   uint64
 	contact time.Time
@@ -67,14 +67,13 @@ type follower struct {
 	roomless bool // its disk is full
 }
 
-// commitIndex is the highest commit index that messages of the shard's leader have
-// told, the local replica or another one.
+// commitIndex is the highest commit index seen in messages of the shard's leader, local or remote.
 type commitIndex struct {
 	index atomic.Uint64
-	at    atomic.Int64 // when it was told first, in nanoseconds since processBegan
+	at    atomic.Int64 // when it last advanced, in nanoseconds since processBegan
 }
 
-// processBegan counts moments that must not move with the time of day.
+// processBegan is the base for monotonic timestamps.
 var processBegan = time.Now()
 
 func (c *commitIndex) note(index uint64) {
@@ -100,7 +99,7 @@ func newShard(replicaID uint64) *shard {
 	}
 }
 
-// observe notes a change of leader and wakes who waits for one.
+// observe records a leader change and wakes its waiters.
 func (s *shard) observe(l LeaderInfo) {
 	s.mu.Lock()
 	s.leader = l
@@ -109,7 +108,7 @@ func (s *shard) observe(l LeaderInfo) {
 	s.mu.Unlock()
 }
 
-// view returns the leader as last reported, and what closes at the next change.
+// view returns the last reported leader and a channel that is closed at the next change.
 func (s *shard) view() (LeaderInfo, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,8 +121,8 @@ func (s *shard) leads() bool {
 	return leader.IsLocal()
 }
 
-// from reports if messages of that replica may come from that node. The first
-// node heard of keeps the replica: ids are never reused (R20).
+// from reports whether a node may send messages for a replica. The first node seen for a replica is
+// its only valid origin, because IDs are never reused (R20).
 func (s *shard) from(replicaID uint64, node string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,7 +134,7 @@ func (s *shard) from(replicaID uint64, node string) bool {
 	return known == node
 }
 
-// learn notes where a replica lives.
+// learn records the node of a replica.
 func (s *shard) learn(replicaID uint64, node string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,12 +148,12 @@ func (s *shard) home(replicaID uint64) string {
 	return s.origin[replicaID]
 }
 
-// acked notes an answer of a follower; match is 0 if it tells nothing about
-// its log. Answers of an older term say nothing about this one's leader.
+// acked records a follower's response; match is 0 if the response has no log position. Responses of
+// an older term do not count as progress.
 func (s *shard) acked(term, replicaID, match uint64, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if match > 0 { // the answer to a heartbeat tells nothing durable, not even a term: see keepalive.go
+	if match > 0 { // a heartbeat response acknowledges nothing durable, not even a term: see keepalive.go
 		s.promised(replicaID, Promise{Term: term, Match: match})
 	}
 	if term < s.term {
@@ -173,32 +172,31 @@ func (s *shard) acked(term, replicaID, match uint64, now time.Time) {
 	f.contact = now
 }
 
-// Progress is how far a replica follows this leader.
+// Progress is a follower's replication progress on this leader.
 type Progress struct {
 	ReplicaID uint64
-	// Match is the index up to which the replica has told this leader to hold
-	// the leader's log durably; 0 until it has told anything in this term.
+	// Match is the index up to which the replica has acknowledged the leader's log as durable; 0
+	// until it has done so in this term.
 	Match uint64
-	// Active tells that the replica has answered within an election timeout.
+	// Active is set if the replica has responded within an election timeout.
 	Active bool
 	// Contact is when it last answered.
 	Contact time.Time
 }
 
-// LevelWithin is how many entries a replica may lack and still count as level
-// with its leader: what is on its way under load.
+// LevelWithin is how many entries a replica may lag and still count as caught up. It allows for the
+// entries in flight under load.
 const LevelWithin = 256
 
-// Level reports whether the replica answers and holds nearly all of the leader's log,
-// whose last entry has that index. Level replicas are the ones in sync.
+// Level reports whether the replica is active and caught up with a leader whose last index is last.
+// Such replicas are the in-sync replicas.
 func (p Progress) Level(last uint64) bool {
 	return p.Active && p.Match > 0 && p.Match+LevelWithin >= last
 }
 
-// Progress returns what the followers of a shard, voters or not, have told the
-// local leader in its present term, by replica id. The leader's own replica is
-// not among them, nor is one that has not answered yet. It is empty if the
-// local replica does not lead.
+// Progress returns the progress of a shard's followers, including non-voters, in the local leader's
+// current term, sorted by replica ID. It omits the leader and followers that have not responded
+// yet, and is empty if the local replica is not the leader.
 func (h *Host) Progress(shardID uint64) []Progress {
 	s := h.shard(shardID)
 	if s == nil {

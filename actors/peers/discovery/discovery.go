@@ -16,8 +16,8 @@ import (
 	"chronik/wal/vfs"
 )
 
-// Discovery is the actor as others see it. Its methods are safe for any
-// goroutine and do not block, except New and Close.
+// Discovery is the handle of the discovery actor. Its methods are goroutine-safe and, except for
+// New and Close, do not block.
 type Discovery struct {
 	opts    Options
 	log     zerolog.Logger
@@ -39,8 +39,8 @@ type Discovery struct {
 	firstOnce sync.Once
 }
 
-// New reads the remembered peers and publishes a first view, so that Resolve
-// answers before Start. A peers file that cannot be read is logged and ignored.
+// New reads the peers file and publishes a first view, so that Resolve works before Start. An
+// unreadable peers file is logged and ignored.
 func New(opts Options) *Discovery {
 	opts.ensureDefaults()
 	d := &Discovery{
@@ -75,12 +75,12 @@ func (d *Discovery) Start(system *runtime.System, g Gossip) error {
 	if err != nil {
 		return fmt.Errorf("start discovery: %w", err)
 	}
-	d.ref.Store(ref) // for who asks before the first turn
+	d.ref.Store(ref) // for callers before the actor's first turn
 	return nil
 }
 
-// Post hands over what gossip reports; it is gossip's Options.Events. What comes
-// before Start is in gossip's members.
+// Post passes a gossip event to the actor; use it as gossip's Options.Events. Events before Start
+// are dropped, because gossip's member list covers them.
 func (d *Discovery) Post(e gossip.Event) {
 	switch e := e.(type) {
 	case *gossip.Seen:
@@ -102,13 +102,13 @@ func (d *Discovery) send(msg any) {
 	}
 }
 
-// View returns who is in the cluster now; never nil.
+// View returns the current view of the cluster. It is never nil.
 func (d *Discovery) View() *View { return d.view.Load() }
 
-// Resolve returns the Raft address of a node, also if it is gone at the moment
-// or only remembered; false if the node or its address is not known. As long as this
-// node has no cluster, it finds those of all: it may have promised to found one with a
-// node that it does not see any more, because it sees another cluster.
+// Resolve returns the Raft address of a node, even if it is gone or known only from the peers file,
+// or false if the address is unknown. While this node has no cluster, it also resolves nodes of
+// other clusters: it may have promised to found a cluster with a node that is now hidden because
+// another cluster is visible.
 func (d *Discovery) Resolve(name string) (addr string, ok bool) {
 	v := d.View()
 	e, ok := v.Find(name)
@@ -118,8 +118,8 @@ func (d *Discovery) Resolve(name string) (addr string, ok bool) {
 	return e.RaftAddr, e.RaftAddr != ""
 }
 
-// Foreign says that an address to join belongs to another cluster, by the last join;
-// empty if none does.
+// Foreign returns a message if the last join found that a seed belongs to another cluster, and
+// otherwise "".
 func (d *Discovery) Foreign() string {
 	if s := d.foreign.Load(); s != nil {
 		return *s
@@ -127,22 +127,20 @@ func (d *Discovery) Foreign() string {
 	return ""
 }
 
-// SetIdentity tells everybody which cluster this node belongs to and its broker
-// id there, once they are known. Nodes of other clusters leave the view. Like all
-// requests it is for after Start.
+// SetIdentity gossips this node's cluster ID and broker ID once they are known. Nodes of other
+// clusters leave the view. Like all requests, it must be called after Start.
 func (d *Discovery) SetIdentity(clusterID string, nodeID int32) {
 	d.send(&setIdentity{clusterID, nodeID})
 }
 
-// SetHealth tells everybody how this node is.
+// SetHealth gossips this node's health.
 func (d *Discovery) SetHealth(h gossip.Health) { d.send(&setHealth{h}) }
 
-// Forget drops a node that is not there and will not come back, as after it was
-// removed from the cluster.
+// Forget drops an absent node that will not return, for example after its removal from the cluster.
 func (d *Discovery) Forget(name string) { d.send(&forget{name}) }
 
-// Close ends joining, stops the actor and writes the peers file a last time. It
-// waits for that until ctx ends. Gossip is still open and is closed by its owner.
+// Close stops joining and the actor, waiting until ctx is done, and writes the peers file. It does
+// not close gossip.
 func (d *Discovery) Close(ctx context.Context) error {
 	d.cancel()
 	ref := d.ref.Load()
@@ -165,7 +163,7 @@ func (d *Discovery) Close(ctx context.Context) error {
 		return nil
 	}
 	err := savePeers(d.opts.FS, d.opts.Path, worthSaving(d.View().Nodes))
-	if err != nil && !vfs.IsFull(err) { // there are older ones
+	if err != nil && !vfs.IsFull(err) { // on a full disk the previous file remains
 		return fmt.Errorf("write the peers file: %w", err)
 	}
 	return nil
@@ -180,19 +178,19 @@ func (d *Discovery) spawn(name string, job func()) {
 	d.jobs.Go(job)
 }
 
-// FirstJoin is closed when the first join after Start has ended: this node was
-// met by its peers, or refused, or there was nobody to meet. Before that another
-// live process with this node's name would go unnoticed.
+// FirstJoin returns a channel that is closed when the first join after Start has finished, whether
+// it succeeded, was rejected or found no peer. Until then, another live process with this node's
+// name would go unnoticed.
 func (d *Discovery) FirstJoin() <-chan struct{} { return d.first }
 
 func (d *Discovery) joinEnded() { d.firstOnce.Do(func() { close(d.first) }) }
 
-// end reports once that this node cannot go on.
+// end reports a fatal error, at most once.
 func (d *Discovery) end(err error) {
 	d.fatal.Do(func() { d.opts.OnFatal(err) })
 }
 
-// conflictError is the sentence for a name that is taken.
+// conflictError returns the error for a node name that is in use.
 func conflictError(c *gossip.Conflict) error {
 	return fmt.Errorf("%w: a live node at %s is named %s, as is this node at %s",
 		gossip.ErrNameTaken, c.Theirs, c.Name, c.Ours)
@@ -202,7 +200,7 @@ func isTaken(err error) bool { return errors.Is(err, gossip.ErrNameTaken) }
 
 func foreign(mine, theirs string) bool { return mine != "" && theirs != "" && mine != theirs }
 
-// worthSaving leaves this node out.
+// worthSaving returns the nodes other than this one.
 func worthSaving(nodes []Entry) []Entry {
 	return slices.DeleteFunc(slices.Clone(nodes), func(e Entry) bool { return e.Self })
 }

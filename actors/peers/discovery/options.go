@@ -11,19 +11,19 @@ import (
 	"chronik/wal/vfs"
 )
 
-// Gossip is what discovery needs of gossip; *gossip.Gossip is one. Methods but
-// Join do not block. What Members returns contains all events up to its number,
-// and an event is handed over after Members shows it.
+// Gossip is the part of *gossip.Gossip that discovery uses. Only Join blocks. The result of Members
+// reflects all events up to its sequence number, and an event is delivered only after Members
+// reflects it.
 type Gossip interface {
 	// Addr returns this node's gossip address.
 	Addr() string
-	// Self returns what this node tells about itself.
+	// Self returns this node's gossiped attributes.
 	Self() gossip.Node
-	// Members returns the other nodes that are there.
+	// Members returns the other live nodes.
 	Members() ([]gossip.Member, uint64)
-	// Update replaces what this node tells about itself.
+	// Update replaces this node's gossiped attributes.
 	Update(self gossip.Node) error
-	// Join meets nodes; it blocks. See [gossip.Gossip.Join] for its errors.
+	// Join contacts the addresses and blocks. See [gossip.Gossip.Join] for its errors.
 	Join(ctx context.Context, addrs []string) (int, error)
 }
 
@@ -33,29 +33,28 @@ type Options struct {
 	Self gossip.Node
 	// Seeds are the gossip addresses (host:port, names allowed) to join.
 	Seeds []string
-	// FS and Path say where peers are remembered; an empty Path: nowhere. The
-	// directory must exist.
+	// FS and Path locate the peers file, whose directory must exist. An empty Path disables it.
 	FS   vfs.FS
 	Path string
-	// OnView is called with each new view on the actor's turn, at first with the
-	// one that Start publishes. It may only hand over.
+	// OnView is called on the actor's turn with each new view, beginning with the one that Start
+	// publishes. It must not block.
 	OnView func(*View)
-	// OnFatal is called once if this node must end: its name is taken. It may only hand over.
+	// OnFatal is called once if this node must exit because its name is in use. It must not block.
 	OnFatal func(error)
 
 	// BackoffMin is the pause after the first failed join; it doubles. Default 500 ms.
 	BackoffMin time.Duration
-	// RejoinMin and RejoinMax bound the pause between joins while somebody is
-	// missing. Default 10 s and 15 s.
+	// RejoinMin and RejoinMax bound the pause between joins while a known node is missing. Default
+	// 10 s and 15 s.
 	RejoinMin, RejoinMax time.Duration
-	// RefreshEvery is the pause between joins of the seeds while nobody is
-	// missing, plus up to a quarter. Default 1 min.
+	// RefreshEvery is the pause between joins of the seeds while no node is missing, plus up to 25%
+	// jitter. Default 1 min.
 	RefreshEvery time.Duration
-	// ForgetAfter is when a node that is not there is forgotten, at the earliest so
-	// long after the start. Default 72 h.
+	// ForgetAfter is how long an absent node is remembered, counted from this node's start at the
+	// earliest. Default 72 h.
 	ForgetAfter time.Duration
-	// PeersMax bounds how many other nodes are known; those gone longest are
-	// forgotten first. Default and most: 4096.
+	// PeersMax limits the number of known peers; those absent longest are dropped first. Default
+	// and maximum: 4096.
 	PeersMax int
 	// SaveDelay gathers changes before the peers file is written. Default 1 s.
 	SaveDelay time.Duration
@@ -92,11 +91,11 @@ func (o *Options) ensureDefaults() {
 }
 
 const (
-	// joinTargets bounds the addresses of one join; missing nodes take turns.
+	// joinTargets limits the addresses of one join; missing nodes are tried in rotation.
 	joinTargets = 16
 	// peersMax bounds what a peers file holds.
 	peersMax = 4096
-	// logEvery is how often the same address is complained about.
+	// logEvery is the minimum interval between log messages about one address.
 	logEvery = time.Minute
 	// saveRetry is the pause after the peers file could not be written.
 	saveRetry = 30 * time.Second

@@ -9,7 +9,7 @@ import (
 	"chronik/cluster/gossip"
 )
 
-// State says whether a node is there.
+// State is a node's liveness.
 type State uint8
 
 // The states of a node.
@@ -18,9 +18,9 @@ const (
 	Alive State = iota
 	// Gone: it stopped answering. It may be behind a partition.
 	Gone
-	// Left: it said goodbye.
+	// Left: it announced its shutdown.
 	Left
-	// Remembered: known from an earlier run of this process, not met since.
+	// Remembered: known from the peers file and not seen since the start.
 	Remembered
 	states
 )
@@ -46,11 +46,11 @@ type Entry struct {
 	gossip.Node
 	GossipAddr string // host:port
 	State      State
-	LastSeen   time.Time // last news of it; for Alive that can be long ago
+	LastSeen   time.Time // time of its last event, which can be long ago even if it is Alive
 	Self       bool
 }
 
-// View is who is in the cluster, at one moment. It never changes.
+// View is an immutable snapshot of the cluster's nodes.
 type View struct {
 	Version uint64  // rises with each view of this process
 	Nodes   []Entry // by name; this node is among them
@@ -68,7 +68,7 @@ func (v *View) Find(name string) (Entry, bool) {
 	return v.Nodes[i], true
 }
 
-// Alive returns how many nodes are there, this one included.
+// Alive returns the number of live nodes, including this one.
 func (v *View) Alive() int {
 	n := 0
 	for i := range v.Nodes {

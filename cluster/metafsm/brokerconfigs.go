@@ -47,7 +47,7 @@ func (c *SetBrokerConfig) apply(d *draft) Result {
 	}
 	after = alterOverrides(after, c.Set, c.Unset)
 	if !validOverrides(after) {
-		return refuse(kerr.InvalidConfig, "the configuration of broker %d (%s) is too large", c.ID, old.Name)
+		return refuse(kerr.InvalidConfig, "the configuration of broker %s is too large", old.Display())
 	}
 	if !slices.Equal(after, old.Overrides) {
 		b := *old

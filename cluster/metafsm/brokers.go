@@ -172,7 +172,7 @@ func (c *FenceBroker) apply(d *draft) Result {
 		return refuse(kerr.BrokerIDNotRegistered, "broker %d is not registered", c.ID)
 	}
 	if old.BootEpoch != c.BootEpoch {
-		return refuse(kerr.StaleBrokerEpoch, "broker %d (%s) is at boot epoch %d, not %d", c.ID, old.Name, old.BootEpoch, c.BootEpoch)
+		return refuse(kerr.StaleBrokerEpoch, "broker %s is at boot epoch %d, not %d", old.Display(), old.BootEpoch, c.BootEpoch)
 	}
 	if old.Fenced == c.Fenced {
 		return Result{BrokerID: c.ID}
@@ -254,11 +254,11 @@ func (c *RemoveBroker) apply(d *draft) Result {
 		return refuse(kerr.BrokerIDNotRegistered, "broker %d is not registered", c.ID)
 	}
 	if !b.Fenced {
-		return refuse(kerr.InvalidRequest, "broker %d (%s) is not fenced; stop it first", c.ID, b.Name)
+		return refuse(kerr.InvalidRequest, "broker %s is not fenced; stop it first", b.Display())
 	}
 	for _, s := range d.image.shards {
 		if _, ok := s.Replica(c.ID); ok {
-			return refuse(kerr.InvalidRequest, "broker %d (%s) still has a replica of shard %d; 'chronik cluster remove %d' removes its replicas", c.ID, b.Name, s.ID, c.ID)
+			return refuse(kerr.InvalidRequest, "broker %s still has a replica of shard %d; 'chronik cluster remove %d' removes its replicas", b.Display(), s.ID, c.ID)
 		}
 	}
 	d.image.brokers = slices.DeleteFunc(slices.Clone(d.image.brokers), func(b *Broker) bool { return b.ID == c.ID })

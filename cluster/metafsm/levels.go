@@ -27,7 +27,7 @@ func (c *SetLevel) apply(d *draft) Result {
 	}
 	for _, b := range i.brokers {
 		if b.MaxLevel < c.Level {
-			return refuse(kerr.FeatureUpdateFailed, "node %d (%s) supports levels up to %d only", b.ID, b.Name, b.MaxLevel)
+			return refuse(kerr.FeatureUpdateFailed, "node %s supports levels up to %d only", b.Display(), b.MaxLevel)
 		}
 	}
 	if i.level < epochsLevel && c.Level >= epochsLevel {
@@ -103,7 +103,7 @@ func (c *AllocateProducerIDs) apply(d *draft) Result {
 	case b == nil:
 		return refuse(kerr.BrokerIDNotRegistered, "broker %d is not registered", c.Broker)
 	case b.BootEpoch != c.BootEpoch:
-		return refuse(kerr.StaleBrokerEpoch, "broker %d (%s) is at boot epoch %d, not %d", c.Broker, b.Name, b.BootEpoch, c.BootEpoch)
+		return refuse(kerr.StaleBrokerEpoch, "broker %s is at boot epoch %d, not %d", b.Display(), b.BootEpoch, c.BootEpoch)
 	case c.Count < 1 || c.Count > maxProducerIDsBlock:
 		return refuse(kerr.InvalidRequest, "a block must have between 1 and %d producer ids", maxProducerIDsBlock)
 	case i.next.producer > maxCounter:

@@ -1,6 +1,7 @@
 package metafsm
 
 import (
+	"fmt"
 	"iter"
 
 	"chronik/cluster/topicconfig"
@@ -36,6 +37,14 @@ type Broker struct {
 
 // Override returns the value of a key in the broker's dynamic configuration.
 func (b *Broker) Override(key string) (string, bool) { return overrideOf(b.Overrides, key) }
+
+// Display returns the broker's ID and, if it has one, its configured name, as in "2 (kafka-2)".
+func (b *Broker) Display() string {
+	if b.Label == "" {
+		return fmt.Sprint(b.ID)
+	}
+	return fmt.Sprintf("%d (%s)", b.ID, b.Label)
+}
 
 // ShardKind identifies what a shard holds.
 type ShardKind uint8

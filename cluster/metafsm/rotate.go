@@ -46,7 +46,7 @@ func (c *RotateSecrets) apply(d *draft) Result {
 	}
 	for _, b := range d.image.brokers {
 		if !slices.Contains(c.Members, b.ID) {
-			return refuse(kerr.InvalidUpdateVersion, "node %d (%s) has joined since the rotation was proposed", b.ID, b.Name)
+			return refuse(kerr.InvalidUpdateVersion, "node %s has joined since the rotation was proposed", b.Display())
 		}
 	}
 	// Unlike a password change, deleting the user ends its sessions; see [Credential.Continues].

@@ -153,10 +153,10 @@ func (e *evacuation) refuse(s *metafsm.Shard, r metafsm.Replica) bool {
 	return e.out.Refused != ""
 }
 
-// broker names a broker in a message: "broker 2 (n2)".
+// broker names a broker in a message, as in "broker 2 (kafka-2)".
 func (e *evacuation) broker(id int32) string {
 	if b := e.image.Broker(id); b != nil {
-		return fmt.Sprintf("broker %d (%s)", id, b.Name)
+		return "broker " + b.Display()
 	}
 	return fmt.Sprintf("broker %d", id)
 }

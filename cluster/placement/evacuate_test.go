@@ -16,14 +16,16 @@ import (
 func TestEvacuationIsRefusedInWords(t *testing.T) {
 	three := formed(t, 3)
 	three.settle(Params{DataShardsPerNode: 1, CoordinationShards: 1})
+	three.must(&metafsm.SetLevel{Level: metafsm.MaxLevel})
+	three.must(&metafsm.LabelBroker{ID: 2, Label: "kafka-2"})
 	e := Evacuate(three.m.Image(), 2, false, true, Params{})
-	require.Contains(t, e.Refused, "would be left with 2 replicas, and no other live broker can take over the replica of broker 2 (n2)")
+	require.Contains(t, e.Refused, "would be left with 2 replicas, and no other live broker can take over the replica of broker 2 (kafka-2)")
 	require.Empty(t, e.Commands)
 	require.False(t, e.Done())
 
 	three.must(&metafsm.FenceBroker{ID: 1, BootEpoch: 1, Fenced: true})
 	require.Empty(t, Evacuate(three.m.Image(), 1, true, false, Params{}).Refused, "the two others are a majority of two")
-	require.Contains(t, Evacuate(three.m.Image(), 2, true, false, Params{}).Refused, "would lose its majority: without broker 2 (n2) it would have 1 of 2 voters")
+	require.Contains(t, Evacuate(three.m.Image(), 2, true, false, Params{}).Refused, "would lose its majority: without broker 2 (kafka-2) it would have 1 of 2 voters")
 	three.must(&metafsm.FenceBroker{ID: 3, BootEpoch: 1, Fenced: true})
 	require.Contains(t, Evacuate(three.m.Image(), 3, true, false, Params{}).Refused, "has 1 of its 3 voters, which is not a majority")
 
@@ -75,13 +77,13 @@ func TestEvacuationWaitsForASuccessorThatIsAway(t *testing.T) {
 		}
 		for away, what := range []string{
 			"is waiting for its replacement to catch up",
-			fmt.Sprintf("is waiting for its replacement on broker %d (n%[1]d), which is unreachable: start or remove that node", successor.Node),
+			fmt.Sprintf("is waiting for its replacement on broker %d, which is unreachable: start or remove that node", successor.Node),
 		} {
 			r.must(&metafsm.FenceBroker{ID: successor.Node, BootEpoch: 1, Fenced: away == 1})
 			e := Evacuate(r.m.Image(), 1, false, true, Params{})
 			require.Empty(t, e.Refused)
 			require.Empty(t, e.Commands)
-			require.Contains(t, e.Waiting, fmt.Sprintf("shard %d: the replica on broker 1 (n1) %s", successor.Shard, what))
+			require.Contains(t, e.Waiting, fmt.Sprintf("shard %d: the replica on broker 1 %s", successor.Shard, what))
 		}
 	}
 }

@@ -210,9 +210,9 @@ func (a *Actor) fence(now time.Time) (cmd metafsm.Command, what string) {
 		p := a.peers[b.Name]
 		switch {
 		case !p.up && !b.Fenced && b.Name != a.opts.Self && now.Sub(a.unreachableSince(b)) >= a.opts.FenceAfter:
-			return &metafsm.FenceBroker{ID: b.ID, BootEpoch: b.BootEpoch, Fenced: true}, "fenced unreachable broker " + b.Name
+			return &metafsm.FenceBroker{ID: b.ID, BootEpoch: b.BootEpoch, Fenced: true}, "fenced unreachable broker " + b.Display()
 		case p.up && b.Fenced && p.boot == b.BootEpoch:
-			return &metafsm.FenceBroker{ID: b.ID, BootEpoch: b.BootEpoch}, "unfenced broker " + b.Name
+			return &metafsm.FenceBroker{ID: b.ID, BootEpoch: b.BootEpoch}, "unfenced broker " + b.Display()
 		}
 	}
 	return nil, ""

@@ -56,7 +56,7 @@ func (n *Node) Stop(ctx context.Context, own Steps) error {
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", s.Name, err))
 		}
-		n.Logger.Debug().Str("step", s.Name).Dur("took", n.Since(at)).Err(err).Msg("stopping")
+		n.Logger.Debug().Str("step", s.Name).Dur("took", n.Since(at)).Err(err).Msg("shutdown step finished")
 	}
 	return errors.Join(errs...)
 }
@@ -91,9 +91,9 @@ func (n *Node) lastCheckpoint(ctx context.Context) error {
 		switch {
 		case err == nil:
 		case replica.IsDiskFull(err):
-			n.Logger.Info().Err(err).Msg("no room for a last checkpoint; the next start replays the log")
+			n.Logger.Info().Err(err).Msg("final checkpoint skipped: disk full; the next start replays the log")
 		case ctx.Err() != nil && errors.Is(err, ctx.Err()):
-			n.Logger.Info().Msg("no time for a last checkpoint; the next start replays the log")
+			n.Logger.Info().Msg("final checkpoint skipped: shutdown timeout; the next start replays the log")
 			return nil
 		default:
 			n.Fatal(err)

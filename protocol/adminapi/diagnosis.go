@@ -6,7 +6,8 @@ import "time"
 // all nodes together cover the cluster.
 type Diagnosis struct {
 	Node     int32     `json:"node"`     // broker id
-	Name     string    `json:"name"`     // node name
+	Name     string    `json:"name"`     // internal node name
+	Label    string    `json:"label"`    // configured name, or the Kafka address if the node has none
 	Peers    []Peer    `json:"peers"`    // the other nodes of the cluster
 	Findings []Finding `json:"findings"` // empty if the node is healthy
 }
@@ -14,7 +15,8 @@ type Diagnosis struct {
 // Peer is another node of the cluster.
 type Peer struct {
 	ID        int32  `json:"id"`         // broker id
-	Name      string `json:"name"`       // node name
+	Name      string `json:"name"`       // internal node name
+	Label     string `json:"label"`      // configured name, or the Kafka address if the node has none
 	AdminAddr string `json:"admin_addr"` // address of the admin API; empty if unknown
 }
 

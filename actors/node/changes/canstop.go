@@ -115,9 +115,9 @@ func (f *stopFacts) judge() *adminapi.StopCheck {
 		out.Reasons = append(out.Reasons, fmt.Sprintf("the state of shards %s is unknown: they have no leader, or it changed or did not respond", core.IDs(unknown)))
 	}
 	if len(short) > 0 {
-		out.Reasons = append(out.Reasons, withoutQuorum(short, lacking))
+		out.Reasons = append(out.Reasons, f.withoutQuorum(short, lacking))
 	}
-	if offline := fmt.Sprintf("shards %s have their only replica on node %d and are offline while it is stopped", core.IDs(single), f.node); len(single) > 0 {
+	if offline := fmt.Sprintf("shards %s have their only replica on %s and are offline while it is stopped", core.IDs(single), f.image.NodeName(f.node)); len(single) > 0 {
 		if f.allowSingle {
 			out.Warnings = append(out.Warnings, offline)
 		} else {
@@ -130,13 +130,13 @@ func (f *stopFacts) judge() *adminapi.StopCheck {
 	return out
 }
 
-func withoutQuorum(shards []uint64, lacking []int32) string {
+func (f *stopFacts) withoutQuorum(shards []uint64, lacking []int32) string {
 	reason := fmt.Sprintf("shards %s would have no quorum", core.IDs(shards))
 	if len(lacking) == 0 {
 		return reason + ": they have too few other voters"
 	}
 	slices.Sort(lacking)
-	return fmt.Sprintf("%s: their replicas on nodes %s are down, behind, corrupt, or being added or removed", reason, core.IDs(slices.Compact(lacking)))
+	return fmt.Sprintf("%s: their replicas on nodes %s are down, behind, corrupt, or being added or removed", reason, f.image.NodeNames(slices.Compact(lacking)...))
 }
 
 // steadilyLed reports whether both samples of a shard come from the same leader and term.

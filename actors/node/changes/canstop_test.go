@@ -80,7 +80,7 @@ func TestStopCheckFailsClosed(t *testing.T) {
 		{name: "silent leader", nodes: 3, replicas: three, spoil: func(p *progress.Shard) { *p = progress.Shard{} }, want: "shards 2 is unknown"},
 		{name: "not its shard", nodes: 5, replicas: []int32{2, 3, 4}, spoil: behind},
 		{name: "five metadata voters", nodes: 5, replicas: three, unusable: 5},
-		{name: "another voter is leaving", nodes: 5, replicas: three, leaving: 2, want: "nodes 2 5 "},
+		{name: "another voter is leaving", nodes: 5, replicas: three, leaving: 2, want: "nodes 2, 5 "},
 		{name: "it is leaving", nodes: 5, replicas: three, leaving: 1},
 		{name: "not yet replicated", nodes: 3, replicas: []int32{1}, allow: true, want: "too few other voters"},
 		{name: "two nodes", nodes: 2, replicas: []int32{1, 2}, warns: "SIGTERM"},

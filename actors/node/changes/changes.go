@@ -85,7 +85,7 @@ func (n *Runner) Step(ctx context.Context, c adminapi.Change) (*adminapi.Progres
 	case adminapi.ActionRebalance:
 		err = x.rebalance(ctx, c.DryRun)
 	default:
-		err = adminapi.Refuse("there is no change %q", c.Action)
+		err = adminapi.Refuse("unknown cluster change %q", c.Action)
 	}
 	if err != nil {
 		return nil, err
@@ -151,10 +151,10 @@ func (x *change) broker(node string) (*metafsm.Broker, error) {
 	if named := x.called(node); len(named) == 1 {
 		return named[0], nil
 	} else if len(named) > 1 {
-		return nil, adminapi.Refuse("nodes %d and %d are both called %s: name one by its id", named[0].ID, named[1].ID, node)
+		return nil, adminapi.Refuse("nodes %d and %d are both called %s; specify the node by its id", named[0].ID, named[1].ID, node)
 	}
 	if node == "" {
-		return nil, adminapi.Refuse("no node is named")
+		return nil, adminapi.Refuse("no node specified; give a node name or id")
 	}
 	return nil, adminapi.Refuse("there is no node %s in the cluster", node)
 }
@@ -166,7 +166,7 @@ func (x *change) propose(ctx context.Context, cmd metafsm.Command) error {
 	case err != nil:
 		return err
 	case res.Stale:
-		return errors.New("the cluster's metadata changed meanwhile; try again")
+		return errors.New("the cluster metadata changed during the request; try again")
 	case res.Code != 0:
 		return adminapi.Refuse("%s", res.Message)
 	}
@@ -187,24 +187,24 @@ func (x *change) transferLeader(ctx context.Context, shardID uint64, node string
 	r, member := s.Replica(to.ID)
 	switch {
 	case !member:
-		return adminapi.Refuse("node %d has no replica of shard %d", to.ID, s.ID)
+		return adminapi.Refuse("%s has no replica of shard %d", x.image.NodeName(to.ID), s.ID)
 	case r.Role != metafsm.Voter:
-		return adminapi.Refuse("the replica of shard %d on node %d does not vote", s.ID, to.ID)
+		return adminapi.Refuse("the replica of shard %d on %s is not a voter and cannot lead", s.ID, x.image.NodeName(to.ID))
 	case to.Fenced:
-		return adminapi.Refuse("node %d is away", to.ID)
+		return adminapi.Refuse("%s is down; start it or choose another node", x.image.NodeName(to.ID))
 	case x.n.IsOffline(s.ID, to.ID):
-		return adminapi.Refuse("the replica of shard %d on node %d cannot serve all of it and must not lead", s.ID, to.ID)
+		return adminapi.Refuse("the replica of shard %d on %s is corrupt or diverged and must not lead", s.ID, x.image.NodeName(to.ID))
 	}
 	if p, err := x.ask(ctx, s.ID); err == nil {
 		if rp, ok := p.Replica(r.ReplicaID); ok && !rp.InSync {
-			return adminapi.Refuse("the replica of shard %d on node %d is behind and cannot lead yet", s.ID, to.ID)
+			return adminapi.Refuse("the replica of shard %d on %s is behind; try again when it is in sync", s.ID, x.image.NodeName(to.ID))
 		}
 	}
 	if s.Kind != metafsm.Meta && s.Replicas[0] != r {
 		if err := x.propose(ctx, &metafsm.PreferReplica{Shard: s.ID, ReplicaID: r.ReplicaID}); err != nil {
 			return err
 		}
-		x.step("shard %d: node %d is the preferred leader", s.ID, to.ID)
+		x.step("shard %d: %s is the preferred leader", s.ID, x.image.NodeName(to.ID))
 	}
 	x.out.Done = x.lead(ctx, s, r)
 	return nil
@@ -225,10 +225,10 @@ func (x *change) lead(ctx context.Context, s *metafsm.Shard, r metafsm.Replica) 
 	ctx, cancel := x.n.Work.Within(ctx, transferTimeout)
 	defer cancel()
 	if err := x.n.Transfer(ctx, s.ID, r.ReplicaID); err != nil {
-		x.wait("shard %d: node %d does not lead it yet: %v", s.ID, r.NodeID, err)
+		x.wait("shard %d: %s is not the leader yet: %v", s.ID, x.image.NodeName(r.NodeID), err)
 		return false
 	}
-	x.step("shard %d: node %d leads", s.ID, r.NodeID)
+	x.step("shard %d: %s leads", s.ID, x.image.NodeName(r.NodeID))
 	return true
 }
 
@@ -239,7 +239,7 @@ func (x *change) drain(ctx context.Context, node string) error {
 		return err
 	}
 	if n.Fenced {
-		return adminapi.Refuse("node %d is away: nothing can be taken from it; 'chronik cluster remove %d' gives it up", n.ID, n.ID)
+		return adminapi.Refuse("%s is down and cannot be drained; start it, or remove it with 'chronik cluster remove %d'", x.image.NodeName(n.ID), n.ID)
 	}
 	if e := placement.Evacuate(x.image, n.ID, false, true, x.n.Placement()); e.Refused != "" {
 		return adminapi.Refuse("%s", e.Refused)
@@ -248,7 +248,7 @@ func (x *change) drain(ctx context.Context, node string) error {
 		if err := x.propose(ctx, &metafsm.CordonBroker{ID: n.ID, Cordoned: true}); err != nil {
 			return err
 		}
-		x.step("node %d gets nothing new until 'chronik cluster undrain %d'", n.ID, n.ID)
+		x.step("%s gets no new leaders or replicas until 'chronik cluster undrain %d'", x.image.NodeName(n.ID), n.ID)
 	}
 	done, err := x.evacuate(ctx, n, false, true)
 	if err != nil || !done {
@@ -271,7 +271,7 @@ func (x *change) undrain(ctx context.Context, node string) error {
 	if err := x.propose(ctx, &metafsm.CordonBroker{ID: n.ID}); err != nil {
 		return err
 	}
-	x.step("node %d can get leaders and replicas again", n.ID)
+	x.step("%s can get leaders and replicas again", x.image.NodeName(n.ID))
 	return nil
 }
 
@@ -300,7 +300,7 @@ func (x *change) transferMetadata(ctx context.Context, n *metafsm.Broker) bool {
 	}
 	p, err := x.ask(ctx, core.MetaShard)
 	if err != nil {
-		x.wait("the metadata: %v", err)
+		x.wait("metadata shard: %v", err)
 		return false
 	}
 	for _, r := range s.Replicas {
@@ -309,7 +309,7 @@ func (x *change) transferMetadata(ctx context.Context, n *metafsm.Broker) bool {
 			return x.lead(ctx, s, r)
 		}
 	}
-	x.wait("the metadata: no other voter is level")
+	x.wait("metadata shard: no other voter is in sync")
 	return false
 }
 
@@ -321,7 +321,7 @@ func (x *change) remove(ctx context.Context, node string, force bool) error {
 	}
 	if !n.Fenced {
 		if !force {
-			return adminapi.Refuse("node %d is running, or was until a moment ago: stop it first, or use --force", n.ID)
+			return adminapi.Refuse("%s is running, or stopped only seconds ago; stop it first, or use --force", x.image.NodeName(n.ID))
 		}
 		return x.dismiss(ctx, n)
 	}
@@ -333,7 +333,7 @@ func (x *change) remove(ctx context.Context, node string, force bool) error {
 		return err
 	}
 	x.n.Peers.Forget(n.Name)
-	x.step("node %d (%s) is no member of the cluster any more", n.ID, n.Name)
+	x.step("%s was removed from the cluster", x.image.NodeName(n.ID))
 	x.out.Done = true
 	return nil
 }
@@ -344,7 +344,7 @@ func (x *change) removedAlready(node string, unknown error) error {
 	if err != nil || id < 1 || int32(id) >= x.image.NextBrokerID() {
 		return unknown
 	}
-	x.step("node %d is no member of the cluster", id)
+	x.step("node %d was already removed from the cluster", id)
 	x.out.Done = true
 	return nil
 }
@@ -353,7 +353,7 @@ func (x *change) removedAlready(node string, unknown error) error {
 // Once it counts as away it is removed like any other.
 func (x *change) dismiss(ctx context.Context, n *metafsm.Broker) error {
 	if n.ID == x.n.ID() {
-		return adminapi.Refuse("node %d cannot remove itself: ask another node", n.ID)
+		return adminapi.Refuse("%s cannot remove itself; send the request to another node", x.image.NodeName(n.ID))
 	}
 	if e := placement.Evacuate(x.image, n.ID, true, false, x.n.Placement()); e.Refused != "" {
 		return adminapi.Refuse("%s", e.Refused)
@@ -366,8 +366,8 @@ func (x *change) dismiss(ctx context.Context, n *metafsm.Broker) error {
 		return err
 	}
 	if err := x.n.CallWithin(ctx, core.AnswerTimeout, n.Name, methodLeave, struct{}{}, nil); err == nil {
-		x.step("node %d was told to stop", n.ID)
+		x.step("%s was asked to stop", x.image.NodeName(n.ID))
 	}
-	x.wait("node %d stops", n.ID)
+	x.wait("%s is stopping", x.image.NodeName(n.ID))
 	return nil
 }

@@ -69,9 +69,9 @@ func (x *change) membersSettled() bool {
 			case s.Kind == metafsm.Meta || n == nil || n.Fenced:
 				continue
 			case r.Role == metafsm.Leaving:
-				x.wait("shard %d: the replica on node %d leaves when its successor has the data", s.ID, r.NodeID)
+				x.wait("shard %d: the replica on %s is removed once its replacement has caught up", s.ID, x.image.NodeName(r.NodeID))
 			case r.Role == metafsm.NonVoter && s.Voters() < wanted:
-				x.wait("shard %d: the replica on node %d gets the data", s.ID, r.NodeID)
+				x.wait("shard %d: the replica on %s is catching up", s.ID, x.image.NodeName(r.NodeID))
 			default:
 				continue
 			}
@@ -152,7 +152,7 @@ func (x *change) balanceLeaders(ctx context.Context, dryRun bool) error {
 			x.wait("shard %d: %v", s.ID, err)
 			x.out.Done = false
 		case dryRun:
-			x.step("shard %d: node %d leads instead of node %d", s.ID, to.ID, leader.ID)
+			x.step("shard %d: %s leads instead of %s", s.ID, x.image.NodeName(to.ID), x.image.NodeName(leader.ID))
 		default:
 			x.out.Done = x.lead(ctx, s, r) && x.out.Done
 		}

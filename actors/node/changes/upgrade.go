@@ -2,8 +2,6 @@ package changes
 
 import (
 	"context"
-	"fmt"
-	"strings"
 
 	"chronik/cluster/metafsm"
 	"chronik/protocol/adminapi"
@@ -28,25 +26,25 @@ func CommonLevel(image *metafsm.Image) uint32 {
 // an operator decides when, not the arrival of the last new program.
 func (x *change) upgrade(ctx context.Context, dryRun bool) error {
 	from, to := x.image.Level(), CommonLevel(x.image)
-	var old []string
+	var old []int32
 	for _, b := range x.image.Brokers() {
 		if b.MaxLevel <= from {
-			old = append(old, fmt.Sprintf("%d (%s)", b.ID, b.Name))
+			old = append(old, b.ID)
 		}
 	}
 	switch {
 	case to > from && dryRun:
-		x.step("the cluster would go from level %d to %d; nodes that support less could not run any more", from, to)
+		x.step("the cluster would go from feature level %d to %d; binaries that support only lower levels could no longer run", from, to)
 		x.out.Done = true
 		return nil
 	case to > from:
 		if err := x.propose(ctx, &metafsm.SetLevel{Level: to}); err != nil {
 			return err
 		}
-		x.step("the cluster goes from level %d to %d", from, to)
+		x.step("raising the feature level from %d to %d", from, to)
 		return nil
 	case len(old) < len(x.image.Brokers()):
-		return adminapi.Refuse("the cluster stays at level %d: node %s supports no more; run a newer program there first", from, strings.Join(old, ", "))
+		return adminapi.Refuse("the cluster stays at feature level %d: node %s supports no higher level; upgrade chronik there first", from, x.image.NodeNames(old...))
 	}
 	behind := 0
 	for _, s := range x.image.Shards() {
@@ -55,7 +53,7 @@ func (x *change) upgrade(ctx context.Context, dryRun bool) error {
 		}
 	}
 	if x.out.Done = behind == 0; !x.out.Done {
-		x.wait("%d shards are not at level %d yet", behind, from)
+		x.wait("%d shards are not at feature level %d yet", behind, from)
 	}
 	return nil
 }

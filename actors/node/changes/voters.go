@@ -25,7 +25,7 @@ func (x *change) spreadVoters(ctx context.Context, dryRun bool) error {
 	crowded := placement.CrowdedVoters(x.image, meta, x.n.Placement())
 	if at := slices.IndexFunc(x.image.Brokers(), func(b *metafsm.Broker) bool { return b.MaxLevel < rackAwareLevel }); at >= 0 {
 		if len(crowded) > 0 {
-			x.step("the metadata voters are not spread over the racks: upgrade node %d, then rebalance again", x.image.Brokers()[at].ID)
+			x.step("the metadata voters are not spread over the racks: upgrade %s, then rebalance again", x.image.NodeName(x.image.Brokers()[at].ID))
 		}
 		return nil
 	}
@@ -47,7 +47,7 @@ func (x *change) spreadVoters(ctx context.Context, dryRun bool) error {
 			return err
 		}
 	}
-	x.step("node %d gives up its vote on the metadata and restarts itself: rack %s has too many voters", r.NodeID, x.image.Broker(r.NodeID).Rack)
+	x.step("%s gives up its vote in the metadata shard and restarts itself: rack %s has too many voters", x.image.NodeName(r.NodeID), x.image.Broker(r.NodeID).Rack)
 	return nil
 }
 
@@ -72,22 +72,22 @@ func (x *change) votersUnsettled(known *core.Known, more bool) string {
 		r, member := meta.Replica(b.ID)
 		switch {
 		case b.Fenced && more:
-			return fmt.Sprintf("node %d is unreachable: start it, or remove it", b.ID)
+			return fmt.Sprintf("%s is unreachable; start it or remove it", x.image.NodeName(b.ID))
 		case b.Fenced:
 		case !member || r.Role == metafsm.Leaving || !inSync(known, meta, r):
-			return fmt.Sprintf("node %d has no current replica of the metadata yet", b.ID)
+			return fmt.Sprintf("%s has no in-sync metadata replica yet", x.image.NodeName(b.ID))
 		}
 	}
 	if !more {
 		return ""
 	}
 	if meta.Voters() < placement.WantedVoters(x.image, meta, x.n.Placement()) {
-		return "a successor is being promoted"
+		return "a replacement voter is being promoted"
 	}
 	for _, s := range x.image.Shards() {
 		for _, r := range s.Replicas {
 			if r.Role == metafsm.Voter && !inSync(known, s, r) {
-				return fmt.Sprintf("the replica of shard %d on node %d is not in sync", s.ID, r.NodeID)
+				return fmt.Sprintf("the replica of shard %d on %s is not in sync", s.ID, x.image.NodeName(r.NodeID))
 			}
 		}
 	}

@@ -120,4 +120,4 @@ func Plain[Q, R any](answer func(req *Q) (R, error)) func(context.Context, strin
 }
 
 // ErrNotReady is what a node answers that does not serve.
-var ErrNotReady = errors.New("it is starting or stopping")
+var ErrNotReady = errors.New("the node is starting or stopping")

@@ -47,9 +47,9 @@ func (n *Node) starve(err error) {
 		return
 	}
 	if err != nil {
-		n.Logger.Warn().Err(err).Msg("the disk is full: checkpoints wait for room, the log keeps what they would hold")
+		n.Logger.Warn().Err(err).Msg("disk full; checkpoints are paused and the write-ahead log keeps their data")
 	} else {
-		n.Logger.Info().Msg("the disk has room for checkpoints again")
+		n.Logger.Info().Msg("disk space available; checkpoints resumed")
 	}
 	n.RoomChanged()
 }

@@ -67,13 +67,26 @@ func LabelOf(n *metafsm.Broker) string {
 	return n.Label
 }
 
+// PeerName is [metafsm.Image.NodeName] for an internal name. It returns that name if image, which may be nil, does
+// not have the node.
+func PeerName(image *metafsm.Image, name string) string {
+	if image == nil || image.BrokerByName(name) == nil {
+		return name
+	}
+	return image.NodeName(image.BrokerByName(name).ID)
+}
+
 // HostPort returns a listener's address.
 func HostPort(l metafsm.Listener) string { return net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))) }
 
 // RecoveryAdvice says how to go on after the loss of a majority, as the end of a sentence.
 func (i *Identity) RecoveryAdvice(dataDir string) string {
-	return fmt.Sprintf("only if that can never be, stop node %d, run %s and start it again: what others had acknowledged and this node never got is lost",
-		i.ID(), recoverCommand(dataDir))
+	self := fmt.Sprint(i.ID())
+	if i.Label != "" {
+		self += " (" + i.Label + ")"
+	}
+	return fmt.Sprintf("only if the missing nodes are permanently lost, stop node %s, run %s and start it again; acknowledged writes that never reached it are lost",
+		self, recoverCommand(dataDir))
 }
 
 // recoverCommand returns the command line as a shell takes it.

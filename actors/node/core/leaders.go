@@ -56,7 +56,7 @@ func (n *Replication) LeaderOf(shardID uint64) (*metafsm.Broker, error) {
 			return broker, nil
 		}
 	}
-	return nil, fmt.Errorf("no leader of shard %d is known", shardID)
+	return nil, fmt.Errorf("shard %d has no known leader", shardID)
 }
 
 // Transfer has a replica lead its shard, wherever that is led.
@@ -82,7 +82,7 @@ func (n *Replication) fitToLead(shardID, replicaID uint64) error {
 	}
 	for _, r := range s.Replicas {
 		if r.ReplicaID == replicaID && n.IsOffline(shardID, r.NodeID) {
-			return fmt.Errorf("the replica of shard %d on node %d is damaged and cannot lead now", shardID, r.NodeID)
+			return fmt.Errorf("the replica of shard %d on %s is corrupt and cannot lead until it is repaired", shardID, n.Image.Load().NodeName(r.NodeID))
 		}
 	}
 	return nil
@@ -91,7 +91,7 @@ func (n *Replication) fitToLead(shardID, replicaID uint64) error {
 // answerTransfer hands a shard over that this node leads.
 func (n *Replication) answerTransfer(ctx context.Context, _ string, req *transferRequest) (struct{}, error) {
 	if leader, err := n.LeaderOf(req.Shard); err != nil || leader.ID != n.ID() {
-		return struct{}{}, errors.Join(err, fmt.Errorf("it does not lead shard %d", req.Shard))
+		return struct{}{}, errors.Join(err, fmt.Errorf("%s does not lead shard %d", n.Image.Load().NodeName(n.ID()), req.Shard))
 	}
 	if err := n.fitToLead(req.Shard, req.Replica); err != nil {
 		return struct{}{}, err

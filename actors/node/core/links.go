@@ -63,7 +63,7 @@ func (n *Node) tellPeers(ref *runtime.Ref) {
 // Heard takes a peer's heartbeat.
 func (n *Node) Heard(peer string, payload []byte) {
 	if _, err := n.Leaders.Heard(payload, n.Work.Now()); err != nil {
-		n.Logger.Warn().Err(err).Str("peer", peer).Msg("heartbeat ignored")
+		n.Logger.Warn().Err(err).Str("peer", peer).Str("node_name", PeerName(n.Image.Load(), peer)).Msg("invalid heartbeat ignored")
 	}
 }
 

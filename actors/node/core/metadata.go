@@ -53,7 +53,7 @@ func (m *MetaClient) Confirm(ctx context.Context) error {
 			return nil
 		}
 		if m.sched.Pause(ctx, confirmPause) != nil {
-			return fmt.Errorf("%w to confirm what this node knows: %w", metadata.ErrNotReady, err)
+			return fmt.Errorf("cannot confirm that the local metadata is current: %w: %w", metadata.ErrNotReady, err)
 		}
 	}
 }
@@ -74,7 +74,7 @@ func (m *MetaClient) PresentImage(ctx context.Context) (*metafsm.Image, error) {
 }
 
 // ErrNotMember is answered by a node that is in no cluster yet.
-var ErrNotMember = errors.New("the node is starting: it knows no cluster yet")
+var ErrNotMember = errors.New("the node is starting and has not joined a cluster yet")
 
 // Served returns the metadata of a node that is ready, or [ErrNotMember].
 func (m *MetaClient) Served() (*metafsm.Image, error) {

@@ -64,7 +64,7 @@ func (n *Replication) Ask(ctx context.Context, shardID uint64) (progress.Shard, 
 			return s, nil
 		}
 	}
-	return progress.Shard{}, fmt.Errorf("%s does not lead shard %d any more", leader.Name, shardID)
+	return progress.Shard{}, fmt.Errorf("%s no longer leads shard %d", n.Image.Load().NodeName(leader.ID), shardID)
 }
 
 // askProgress asks another node about the shards that it leads.
@@ -142,11 +142,11 @@ func (k *Known) Without(image *metafsm.Image, node int32) (waiting, refused stri
 		}
 		switch {
 		case others == 0 && s.NumPartitions() > 0:
-			return "", fmt.Sprintf("node %d had the only replica of shard %d, with %s: put back what is missing, or delete the topics and start it again",
-				node, s.ID, doctor.Partitions(s.NumPartitions()))
+			return "", fmt.Sprintf("%s had the only replica of shard %d, with %s; restore the missing files, or delete the topics and restart the node",
+				image.NodeName(node), s.ID, doctor.Partitions(s.NumPartitions()))
 		case others == 0: // with nothing in it
 		case whole <= others/2 && waiting == "":
-			waiting = fmt.Sprintf("of shard %d %d of the %d other voters hold everything", s.ID, whole, others)
+			waiting = fmt.Sprintf("shard %d: only %d of the %d other voters are in sync", s.ID, whole, others)
 		}
 	}
 	return waiting, ""
@@ -171,7 +171,7 @@ func (n *Replication) GatherProgress(ctx context.Context, image *metafsm.Image) 
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {
-			notes = append(notes, fmt.Sprintf("node %d did not tell about the shards it leads: %v", b.ID, err))
+			notes = append(notes, fmt.Sprintf("%s did not report on the shards it leads: %v", image.NodeName(b.ID), err))
 		}
 		known.add(b.ID, resp)
 	})

@@ -14,7 +14,7 @@ import (
 
 // ErrRemoved ends a node that was removed from the cluster. It can be stopped as usual and
 // must not be started again.
-var ErrRemoved = errors.New("this node was removed from the cluster; only with an empty data directory can it join again")
+var ErrRemoved = errors.New("this node was removed from the cluster; to add it again, start it with an empty data directory")
 
 // RunState records whether the node is starting, ready or exiting, and why.
 type RunState struct {
@@ -53,9 +53,9 @@ func (r *RunState) Fatal(err error) {
 	}
 	r.EndAfter(err, func() {
 		r.failed.Store(true)
-		reason := "storage failure: this node acknowledges nothing more and stops"
+		reason := "storage failure; this node stops acknowledging writes and exits"
 		if datadir.IsNewer(err) {
-			reason = "a newer program is needed for the cluster's data: this node does not run"
+			reason = "the cluster's data requires a newer version of chronik; this node exits"
 		}
 		r.Logger.Error().Err(err).Msg(reason)
 	})
@@ -69,7 +69,7 @@ func (r *RunState) Halted() <-chan struct{} { return r.halted }
 
 // End ends the node for a reason that is not its storage.
 func (r *RunState) End(err error) {
-	r.EndAfter(err, func() { r.Logger.Error().Err(err).Msg("this node cannot go on") })
+	r.EndAfter(err, func() { r.Logger.Error().Err(err).Msg("this node cannot continue and exits") })
 }
 
 // EndAfter ends the node once something is done, unless it has ended already.

@@ -54,12 +54,12 @@ func (n *Replication) Sizes(ctx context.Context, image *metafsm.Image) (map[uint
 		}
 		var resp sizesResponse
 		if err := n.CallBulk(ctx, broker.Name, methodSizes, struct{}{}, &resp); err != nil {
-			return nil, fmt.Errorf("node %d did not tell the sizes of its partitions: %w", broker.ID, err)
+			return nil, fmt.Errorf("%s did not report its partition sizes: %w", image.NodeName(broker.ID), err)
 		}
 		maps.Copy(all, resp.Sizes)
 	}
 	if shard, ok := shardWithoutSize(image, all); ok {
-		return nil, fmt.Errorf("shard %d: its leader has yet to tell the sizes of its partitions", shard)
+		return nil, fmt.Errorf("shard %d: no leader has reported its partition sizes yet", shard)
 	}
 	maps.DeleteFunc(all, func(_ uint64, bytes int64) bool { return bytes == damagedSize })
 	return all, nil

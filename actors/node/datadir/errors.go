@@ -31,7 +31,7 @@ type FormatError struct {
 
 // Error returns a sentence.
 func (e *FormatError) Error() string {
-	return fmt.Sprintf("%s: data format %d is newer than this program knows (%d); use a newer chronik", e.Path, e.Format, e.Knows)
+	return fmt.Sprintf("%s: data format %d is newer than this version supports (%d); use a newer chronik", e.Path, e.Format, e.Knows)
 }
 
 // StorageError tells that a node could not start because its data is damaged

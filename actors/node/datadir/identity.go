@@ -77,7 +77,7 @@ func (d *Dir) loadIdentity() error {
 		}
 		for _, n := range names {
 			if n != lockFile && n != SecureDir && n != AuditDir && n != IdentityFile+".tmp" && !isForeign(n) && !d.isEmptyVolume(n) {
-				return fmt.Errorf("%s holds %s but no %s: it is not a chronik data directory, or has lost that file: put it back, or start with an empty directory if other nodes have copies", d.Path, n, IdentityFile)
+				return fmt.Errorf("%s holds %s but no %s: it is not a chronik data directory, or that file was lost; restore the file, or start with an empty directory if other nodes have replicas", d.Path, n, IdentityFile)
 			}
 		}
 		d.id = d.newIdentity()
@@ -141,7 +141,7 @@ func decodeIdentity(path string, raw []byte) (id Identity, err error) {
 		return id, &FormatError{Path: path, Format: id.Format, Knows: dataFormat}
 	}
 	if id.Format < 1 || id.Name == "" || (id.ClusterID == "") != (id.MetaReplica == 0) {
-		return id, fmt.Errorf("%s: incomplete", path)
+		return id, fmt.Errorf("%s: required fields are missing or inconsistent; restore the file, or start with an empty directory if other nodes have replicas", path)
 	}
 	return id, nil
 }
@@ -201,6 +201,6 @@ func (d *Dir) toleratesFull(err error) bool {
 	if !vfs.IsFull(err) || d.Identity().ClusterID == "" {
 		return false
 	}
-	d.Logger.Warn().Err(err).Str("file", IdentityFile).Msg("the disk is full: the node goes on with the file as it was")
+	d.Logger.Warn().Err(err).Str("file", IdentityFile).Msg("disk full; continuing without updating the file")
 	return true
 }

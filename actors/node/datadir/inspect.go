@@ -99,7 +99,7 @@ func openStoppedLog(fsys vfs.FS, dir string, log zerolog.Logger) (*stopped, erro
 		return nil, err
 	}
 	if s.id.ClusterID == "" {
-		return nil, fmt.Errorf("the node of %s is in no cluster yet: there is nothing to recover", dir)
+		return nil, fmt.Errorf("the node in %s has not joined a cluster yet, so there is nothing to recover", dir)
 	}
 	s.lock, err = fsys.Lock(filepath.Join(dir, lockFile))
 	if errors.Is(err, vfs.ErrLocked) {

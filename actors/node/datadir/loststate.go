@@ -21,7 +21,7 @@ import (
 type foreignLog struct{ dir string }
 
 func (e *foreignLog) Error() string {
-	return fmt.Sprintf("%s is the write-ahead log of another node: put back the one that belongs to %s, or move this one away", e.dir, IdentityFile)
+	return fmt.Sprintf("%s is the write-ahead log of another node: restore the log that belongs to this node's %s, or move this one out of the data directory", e.dir, IdentityFile)
 }
 
 // LostState says which part of what a node must remember is gone from its data directory,
@@ -57,11 +57,11 @@ func (d *Dir) LostState(readMark func(vfs.FS, string) (wal.Mark, error)) (string
 	}
 	switch {
 	case now == (wal.Mark{}):
-		return "its write-ahead log is gone: " + path + " is empty", nil
+		return "the write-ahead log is missing: " + path + " is empty", nil
 	case now.Store != id.Log.Store:
 		return "", &StorageError{&foreignLog{path}}
 	case now.File < id.Log.File:
-		return "its write-ahead log is an older copy: the newest files are missing in " + path, nil
+		return "the write-ahead log is an older copy: the newest files are missing in " + path, nil
 	}
 	return "", nil
 }

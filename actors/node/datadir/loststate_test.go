@@ -58,11 +58,11 @@ func TestLostMemoryIsNoticed(t *testing.T) {
 	}{
 		"untouched":                          {change: func(*testing.T, string, *Identity) {}},
 		"ended before node.json was written": {change: func(t *testing.T, dir string, _ *Identity) { runOnce(t, dir) }},
-		"log is gone":                        {change: func(t *testing.T, dir string, _ *Identity) { os.RemoveAll(logOf(dir)) }, lost: "log is gone"},
+		"log is missing":                     {change: func(t *testing.T, dir string, _ *Identity) { os.RemoveAll(logOf(dir)) }, lost: "log is missing"},
 		"log is an empty folder": {change: func(t *testing.T, dir string, _ *Identity) {
 			os.RemoveAll(logOf(dir))
 			require.NoError(t, os.MkdirAll(filepath.Join(logOf(dir), lostAndFound), 0o700))
-		}, lost: "log is gone"},
+		}, lost: "log is missing"},
 		"log is an older copy": {change: func(t *testing.T, dir string, id *Identity) {
 			old := t.TempDir()
 			copyDir(t, logOf(dir), old)
@@ -96,12 +96,12 @@ func TestLostMemoryIsNoticed(t *testing.T) {
 		"an older version's directory without its log": {change: func(_ *testing.T, dir string, id *Identity) {
 			id.Log = nil
 			os.RemoveAll(logOf(dir))
-		}, lost: "log is gone"},
+		}, lost: "log is missing"},
 		"an older version's founder that never registered, without its log": {change: func(t *testing.T, dir string, id *Identity) {
 			id.Log, id.NodeID = nil, 0
 			os.RemoveAll(logOf(dir))
 			require.NoError(t, os.MkdirAll(filepath.Join(dir, replicasDir, "s1"), 0o700))
-		}, lost: "log is gone"},
+		}, lost: "log is missing"},
 		"an older version's first start": {change: func(_ *testing.T, dir string, id *Identity) {
 			id.Log, id.NodeID = nil, 0
 			os.RemoveAll(logOf(dir))

@@ -31,7 +31,7 @@ func (d *Dir) Positions() []raft.Promise {
 		err = &FormatError{Path: d.Join(positionsFile), Format: p.Format, Knows: positionsFormat}
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		d.Logger.Warn().Err(err).Str("path", d.Join(positionsFile)).Msg("it is not known any more how far other nodes had come")
+		d.Logger.Warn().Err(err).Str("path", d.Join(positionsFile)).Msg("cannot read the log positions acknowledged by peers; continuing without them")
 		return nil
 	}
 	if p.Node != d.Identity().Name {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/rs/zerolog"
 
@@ -74,7 +73,7 @@ func (s *stopped) recover(opts *RecoverOptions) (*Recovery, error) {
 	survivors := []int32{own.Node}
 	for _, o := range opts.Survivors {
 		if o.ClusterID != own.ClusterID {
-			return nil, fmt.Errorf("node %d (%s) is of cluster %s, this one of %s", o.Node, o.Name, o.ClusterID, own.ClusterID)
+			return nil, fmt.Errorf("node %d (%s) belongs to cluster %s, but this node belongs to cluster %s", o.Node, o.Name, o.ClusterID, own.ClusterID)
 		}
 		if o.Name != own.Name {
 			survivors = append(survivors, o.Node)
@@ -108,17 +107,17 @@ func (s *stopped) recover(opts *RecoverOptions) (*Recovery, error) {
 func (s *stopped) candidate(id uint64, own *Survey, survivors []int32, opts *RecoverOptions) (r *SurveyedReplica, why string) {
 	sh := s.image.Shard(id)
 	if sh == nil {
-		return nil, "there is none by the metadata on this node"
+		return nil, "it does not exist in this node's metadata"
 	}
 	if r = own.replica(id); r == nil {
 		return nil, "this node has no replica of it"
 	}
 	if r.Damage != "" {
-		return nil, "this node's replica is damaged: " + r.Damage
+		return nil, "this node's replica is corrupt: " + r.Damage
 	}
 	voters, lost := voters(sh, survivors)
 	if voters-len(lost) > voters/2 {
-		return nil, fmt.Sprintf("%d of its %d voters survived, which is a majority: it goes on by itself once they run", voters-len(lost), voters)
+		return nil, fmt.Sprintf("%d of its %d voters survived, which is a majority: the shard recovers by itself once they are running", voters-len(lost), voters)
 	}
 	for _, o := range opts.Survivors {
 		other := o.replica(id)
@@ -126,14 +125,22 @@ func (s *stopped) candidate(id uint64, own *Survey, survivors []int32, opts *Rec
 			continue
 		}
 		if r.behind(other) {
-			return nil, fmt.Sprintf("node %d (%s) has more: its replica ends at term %d, index %d, the one here at term %d, index %d; recover it there, or use --force to lose the rest",
-				o.Node, o.Name, other.LastTerm, other.LastIndex, r.LastTerm, r.LastIndex)
+			return nil, fmt.Sprintf("node %d (%s) has more: its replica ends at term %d, index %d, and the local one at term %d, index %d; recover the shard there, or use --force to discard the difference",
+				o.Node, s.nameOf(o), other.LastTerm, other.LastIndex, r.LastTerm, r.LastIndex)
 		}
 		if !other.behind(r) && o.Node < own.Node {
-			return nil, fmt.Sprintf("node %d (%s) has as much and the lower id; recover it there, or use --force", o.Node, o.Name)
+			return nil, fmt.Sprintf("node %d (%s) has an equally long replica and a lower id; recover the shard there, or use --force", o.Node, s.nameOf(o))
 		}
 	}
 	return r, ""
+}
+
+// nameOf returns a survivor's configured name, or its internal name if none is known.
+func (s *stopped) nameOf(o *Survey) string {
+	if b := s.image.BrokerByName(o.Name); b != nil && b.Label != "" {
+		return b.Label
+	}
+	return o.Name
 }
 
 // voters counts a shard's voters and returns those on nodes that did not survive.
@@ -167,14 +174,10 @@ func (s *stopped) describe(id uint64, r *SurveyedReplica, survivors []int32) Rec
 		what = "changes of topics, nodes and shards"
 	}
 	_, lost := voters(sh, survivors)
-	names := make([]string, 0, len(lost))
-	for _, n := range lost {
-		names = append(names, fmt.Sprint(n))
-	}
-	out.Loss = append(out.Loss, fmt.Sprintf("%s that were acknowledged by the lost nodes (%s) and had not reached this one, behind term %d, index %d, are lost",
-		what, strings.Join(names, ", "), r.LastTerm, r.LastIndex))
+	out.Loss = append(out.Loss, fmt.Sprintf("%s after term %d, index %d that the lost nodes (%s) acknowledged and this node never received are lost",
+		what, r.LastTerm, r.LastIndex, s.image.NodeNames(lost...)))
 	if r.Committed < r.LastIndex {
-		out.Loss = append(out.Loss, fmt.Sprintf("entries %d to %d were not known here to be committed; they are kept, so %s may appear that were never acknowledged",
+		out.Loss = append(out.Loss, fmt.Sprintf("entries %d to %d are not known to be committed; they are kept, so %s that were never acknowledged may appear",
 			r.Committed+1, r.LastIndex, what))
 	}
 	return out

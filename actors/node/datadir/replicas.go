@@ -50,7 +50,7 @@ func (d *Dir) Inherit(shardID, replicaID uint64) error {
 	if err := d.FS.Rename(aside, dir); err != nil {
 		return err
 	}
-	d.Logger.Info().Uint64("shard", shardID).Uint64("replica", replicaID).Msg("the replica begins with the files of this node's former one")
+	d.Logger.Info().Uint64("shard", shardID).Uint64("replica", replicaID).Msg("new replica reuses the files of this node's previous replica")
 	return d.FS.SyncDir(filepath.Dir(aside))
 }
 

@@ -91,10 +91,10 @@ func (k *Checker) measure() {
 			Namespace: "chronik", Subsystem: "storage", Name: name, Help: help,
 		}, func() float64 { return float64(value()) }))
 	}
-	gauge("damaged_partitions", "Partitions on this node that are offline because their files are damaged.", func() int { return len(k.damaged()) })
-	gauge("diverged_replicas", "Shard replicas on this node that serve nothing because their state differs from what most others have.",
+	gauge("damaged_partitions", "Partitions on this node that are offline because their files are corrupt.", func() int { return len(k.damaged()) })
+	gauge("diverged_replicas", "Shard replicas on this node that are offline because their state differs from the majority's.",
 		func() int { return len(k.diverged()) })
-	gauge("divided_shards", "Shards led by this node of which replicas have different states without a majority for one.", k.Divided.Len)
+	gauge("divided_shards", "Shards led by this node whose replicas have diverged with no majority for any state.", k.Divided.Len)
 }
 
 // Damaged is called once for a partition in whose files damage was
@@ -104,7 +104,7 @@ func (k *Checker) measure() {
 // partitions go on. The repair actor does the rest.
 func (k *Checker) Damaged(id uint64, damage *partlog.CorruptionError) {
 	k.Logger.Error().Err(damage).Str("partition", k.PartitionName(id)).
-		Msg("a partition is damaged on this node: it takes no records here until it is rebuilt from another replica")
+		Msg("partition is corrupt on this node; it rejects writes here until it is rebuilt from another replica")
 	k.repair.Send(repair.Found{})
 }
 
@@ -140,7 +140,7 @@ func (k *Checker) publishOffline(damaged []repair.Target) {
 func (k *Checker) Offline() (out []string) {
 	for _, d := range k.Shards.AllData() {
 		if d.Diverged() {
-			out = append(out, fmt.Sprintf("shard %d: its replica here has another state than a majority of the others and serves nothing", d.ShardID()))
+			out = append(out, fmt.Sprintf("shard %d: the local replica has diverged from the majority and is offline", d.ShardID()))
 		}
 		for _, id := range d.Damaged() {
 			if l := d.Log(id); l != nil && l.Damage() != nil {

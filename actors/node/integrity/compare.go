@@ -53,7 +53,7 @@ type sumsResponse struct {
 func (k *Checker) sums(req *sumsRequest) (*sumsResponse, error) {
 	l := k.logOf(repair.Target{Shard: req.Shard, Partition: req.Partition})
 	if l == nil {
-		return nil, errors.New("it does not have the partition")
+		return nil, errors.New("the node does not host the partition")
 	}
 	return sumsOf(l.View(), req)
 }
@@ -64,7 +64,7 @@ func sumsOf(v *partlog.View, req *sumsRequest) (*sumsResponse, error) {
 		return resp, nil
 	}
 	if req.From < v.LogStart() || req.To > v.HighWatermark() || req.From > req.To {
-		return nil, fmt.Errorf("it has [%d, %d), asked for is [%d, %d)", v.LogStart(), v.HighWatermark(), req.From, req.To)
+		return nil, fmt.Errorf("the replica holds offsets [%d, %d), but [%d, %d) was requested", v.LogStart(), v.HighWatermark(), req.From, req.To)
 	}
 	if err := sumInto(resp, v, req); err != nil {
 		resp.Problem = err.Error()
@@ -137,7 +137,7 @@ func (k *Checker) Compare(ctx context.Context, q adminapi.CompareQuery) (*admina
 	if s == nil {
 		return nil, errors.New("the partition has no shard yet")
 	}
-	c := &comparison{ask: k.askSums, all: k.Each, shard: s.ID, partition: t.Partitions[q.Partition].ID, out: &adminapi.Comparison{
+	c := &comparison{image: image, ask: k.askSums, all: k.Each, shard: s.ID, partition: t.Partitions[q.Partition].ID, out: &adminapi.Comparison{
 		Topic: t.Name, Partition: q.Partition, Replicas: []adminapi.ComparedReplica{}, Differences: []adminapi.Difference{},
 	}}
 	var nodes []*metafsm.Broker
@@ -167,6 +167,7 @@ func (k *Checker) askSums(ctx context.Context, n *metafsm.Broker, req sumsReques
 
 // comparison is one request for a comparison.
 type comparison struct {
+	image     *metafsm.Image
 	ask       func(context.Context, *metafsm.Broker, sumsRequest) (*sumsResponse, error)
 	all       func(name string, count int, do func(i int)) // at the same time
 	shard     uint64
@@ -248,7 +249,7 @@ func (c *comparison) step(ctx context.Context) bool {
 		clear(sums)
 	}
 	if len(sums) > 1 || len(problems) > 0 {
-		c.out.Differences = append(c.out.Differences, difference(c.out.To, next, sums, problems))
+		c.out.Differences = append(c.out.Differences, c.difference(c.out.To, next, sums, problems))
 	}
 	c.out.To = next
 	return ctx.Err() == nil
@@ -256,7 +257,7 @@ func (c *comparison) step(ctx context.Context) bool {
 
 // difference describes a run of offsets. Who differs is who is not with most of
 // the others; if nobody is, all do.
-func difference(from, to int64, sums map[uint64][]int32, problems map[int32]string) adminapi.Difference {
+func (c *comparison) difference(from, to int64, sums map[uint64][]int32, problems map[int32]string) adminapi.Difference {
 	d := adminapi.Difference{From: from, To: to, Nodes: []int32{}, Problems: []string{}}
 	most, tie := 0, false
 	for _, nodes := range sums {
@@ -274,7 +275,7 @@ func difference(from, to int64, sums map[uint64][]int32, problems map[int32]stri
 	}
 	for node, problem := range problems {
 		d.Nodes = append(d.Nodes, node)
-		d.Problems = append(d.Problems, fmt.Sprintf("node %d: %s", node, problem))
+		d.Problems = append(d.Problems, fmt.Sprintf("%s: %s", c.image.NodeName(node), problem))
 	}
 	slices.Sort(d.Nodes)
 	slices.Sort(d.Problems)

@@ -66,6 +66,7 @@ func TestFilledFromACompactedReplicaIsNoDifference(t *testing.T) {
 	} {
 		views := map[int32]*partlog.View{1: whole, 2: c.filled, 3: whole}
 		compared := &comparison{
+			image: metafsm.New().Image(),
 			all: func(_ string, count int, do func(int)) {
 				for i := range count {
 					do(i)

@@ -49,7 +49,8 @@ func (k *Checker) diverged() []uint64 {
 // compareDigests compares the states of a shard's replicas and has those taken
 // offline that differ from the majority. Who cannot be asked is left out.
 func (k *Checker) compareDigests(ctx context.Context, shardID uint64) error {
-	s := k.Image.Load().Shard(shardID)
+	image := k.Image.Load()
+	s := image.Shard(shardID)
 	if s == nil || s.Kind == metafsm.Meta {
 		return nil
 	}
@@ -76,15 +77,15 @@ func (k *Checker) compareDigests(ctx context.Context, shardID uint64) error {
 		}
 		for _, m := range v.Minority {
 			if m == r.ReplicaID {
-				k.Logger.Error().Uint64("shard", shardID).Int32("node", r.NodeID).Uint64("index", v.Index).
-					Msg("the replica of a shard on this node has another state than a majority of the others: it is taken offline")
+				k.Logger.Error().Uint64("shard", shardID).Int32("node", r.NodeID).Str("node_name", image.NodeName(r.NodeID)).Uint64("index", v.Index).
+					Msg("replica has diverged from the majority; taking it offline")
 				errs = append(errs, k.notifyDiverged(ctx, r.NodeID, &divergedRequest{Shard: shardID, Replica: m, Index: v.Index, Digest: v.Digest}))
 			}
 		}
 	}
 	if k.Divided.Set(shardID, nodes) {
-		k.Logger.Error().Uint64("shard", shardID).Ints32("nodes", nodes).Uint64("index", v.Index).
-			Msg("replicas of a shard have different states, and no majority tells which is right: compare them with 'chronik cluster compare'")
+		k.Logger.Error().Uint64("shard", shardID).Ints32("nodes", nodes).Str("node_names", image.NodeNames(nodes...)).Uint64("index", v.Index).
+			Msg("replicas have diverged with no majority for any state; run 'chronik cluster compare'")
 	}
 	return errors.Join(errs...)
 }
@@ -95,7 +96,7 @@ func (k *Checker) askDigests(ctx context.Context, shardID uint64, nodeID int32) 
 	}
 	node := k.Image.Load().Broker(nodeID)
 	if node == nil || node.Fenced {
-		return nil, fmt.Errorf("node %d is away", nodeID)
+		return nil, fmt.Errorf("%s is down", k.Image.Load().NodeName(nodeID))
 	}
 	resp := new(digestsResponse)
 	return resp, k.CallWithin(ctx, core.CallTimeout, node.Name, methodDigests, &digestsRequest{Shard: shardID}, resp)
@@ -104,7 +105,7 @@ func (k *Checker) askDigests(ctx context.Context, shardID uint64, nodeID int32) 
 func (k *Checker) ownDigests(req *digestsRequest) (*digestsResponse, error) {
 	d := k.Shards.Replica(req.Shard)
 	if d == nil {
-		return nil, fmt.Errorf("it has no replica of shard %d", req.Shard)
+		return nil, fmt.Errorf("the node has no replica of shard %d", req.Shard)
 	}
 	return &digestsResponse{Replica: d.ReplicaID(), Digests: d.Digests()}, nil
 }
@@ -115,7 +116,7 @@ func (k *Checker) notifyDiverged(ctx context.Context, nodeID int32, req *diverge
 	}
 	node := k.Image.Load().Broker(nodeID)
 	if node == nil {
-		return fmt.Errorf("node %d is gone", nodeID)
+		return fmt.Errorf("node %d was removed from the cluster", nodeID)
 	}
 	return k.CallWithin(ctx, core.CallTimeout, node.Name, methodDiverged, req, nil)
 }
@@ -132,9 +133,9 @@ func (k *Checker) markDiverged(req *divergedRequest) error {
 			continue
 		}
 		k.Logger.Error().Uint64("shard", req.Shard).Uint64("index", req.Index).Uint64("digest", own.Value).Uint64("majority", req.Digest).
-			Msg("this node's replica of a shard has another state than a majority of the others: it serves nothing any more and must be replaced")
+			Msg("local replica has diverged from the majority; it is offline and must be replaced")
 		if err := d.SetDiverged(); err != nil {
-			k.Fatal(fmt.Errorf("shard %d: note that its replica differs: %w", req.Shard, err))
+			k.Fatal(fmt.Errorf("shard %d: mark the replica as diverged: %w", req.Shard, err))
 		}
 		k.repair.Send(repair.Found{}) // it tells the others
 	}

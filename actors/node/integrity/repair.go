@@ -77,7 +77,7 @@ func (k *Checker) repairPartition(ctx context.Context, t repair.Target) error {
 	case err == nil:
 		k.Restored([]uint64{t.Partition}) // a coordinator may have stopped at the damage
 		k.Logger.Info().Str("partition", name).Int64("bytes", bytes).Dur("took", k.Since(begin)).
-			Msg("damage is mended: the files of the partition hold again what the other replicas have")
+			Msg("partition repaired from other replicas")
 	}
 	if err != nil {
 		return fmt.Errorf("partition %s: %w", name, err)
@@ -116,11 +116,11 @@ func (k *Checker) records(req *recordsRequest) (*recordsResponse, error) {
 	v := l.View()
 	switch {
 	case req.From < 0 || req.From >= req.To:
-		return nil, fmt.Errorf("no offsets: [%d, %d)", req.From, req.To)
+		return nil, fmt.Errorf("invalid offset range [%d, %d)", req.From, req.To)
 	case v.HighWatermark() < req.To:
-		return nil, fmt.Errorf("it has applied up to %d, asked for is up to %d", v.HighWatermark(), req.To)
+		return nil, fmt.Errorf("the replica ends at offset %d, before the requested end %d", v.HighWatermark(), req.To)
 	case v.LogStart() > req.From:
-		return nil, fmt.Errorf("its log starts at %d, asked for is %d", v.LogStart(), req.From)
+		return nil, fmt.Errorf("the replica starts at offset %d, after the requested offset %d", v.LogStart(), req.From)
 	}
 	c, err := v.ReadChunk(req.From, req.To, k.opts.RecordsBytes)
 	if err != nil {
@@ -138,11 +138,11 @@ func (k *Checker) intactLog(d *replica.Data, partition uint64) (*partlog.Log, er
 	}
 	switch {
 	case l == nil:
-		return nil, errors.New("it does not have the partition")
+		return nil, errors.New("the node does not host the partition")
 	case l.Damage() != nil:
 		return nil, l.Damage()
 	case !k.Leaders.Serves(k.ID(), d.ShardID(), partition):
-		return nil, errors.New("its replica is offline")
+		return nil, errors.New("the replica is offline")
 	}
 	return l, nil
 }

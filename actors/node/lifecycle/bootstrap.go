@@ -51,6 +51,10 @@ func (l *Manager) saveMembership(change func(id *datadir.Identity)) error {
 // statusInterval is the pause between two log lines on what a start waits for.
 const statusInterval = 5 * time.Second
 
+func (l *Manager) logWaiting(reason string) {
+	l.Logger.Info().Str("reason", reason).Msg("startup is waiting")
+}
+
 // awaitMembership waits and says from time to time for what.
 func (l *Manager) awaitMembership(ctx context.Context) (formation.Membership, error) {
 	var m formation.Membership
@@ -75,7 +79,7 @@ func (l *Manager) awaitMembership(ctx context.Context) (formation.Membership, er
 		case l.former == nil && l.Since(began) >= l.opts.FormTimeout:
 			err = fmt.Errorf("no cluster within %v: %s", l.opts.FormTimeout, l.formStatus())
 		default:
-			l.Logger.Info().Msg(l.formStatus())
+			l.logWaiting(l.formStatus())
 		}
 	}
 	return formation.Membership{}, err

@@ -34,7 +34,7 @@ func (l *Manager) removeNowOrLater(remove func() error) {
 	if err == nil || l.garbage.Swap(true) {
 		return
 	}
-	l.Logger.Warn().Err(err).Msg("what a removed replica has left cannot be removed now, trying again each minute")
+	l.Logger.Warn().Err(err).Msg("files of a removed replica cannot be removed now; retrying every minute")
 	l.Go("janitor", func() {
 		for err != nil {
 			if l.Pause(l.Living, cmp.Or(l.opts.GarbagePause, time.Minute)) != nil {
@@ -43,7 +43,7 @@ func (l *Manager) removeNowOrLater(remove func() error) {
 			err = l.removeStrays()
 		}
 		l.garbage.Store(false)
-		l.Logger.Info().Msg("what removed replicas had left is gone")
+		l.Logger.Info().Msg("leftover files of removed replicas deleted")
 	})
 }
 

@@ -13,7 +13,7 @@ import (
 
 // errIncompleteBootstrap ends a start that waits for a cluster that never came to life. The next one
 // forms or joins another.
-var errIncompleteBootstrap = errors.New("most founders of this node's cluster are in another one: it never came to life, nothing was stored in it, and this node leaves it")
+var errIncompleteBootstrap = errors.New("abandoning an incomplete bootstrap: most founding nodes are in another cluster, and no data was stored")
 
 // abandonBootstrap makes the node a new one if the cluster that it has founded can never come
 // to life: this node had decided, and died or was not seen, before the others knew, who then
@@ -59,12 +59,13 @@ func (l *Manager) absentVoters() string {
 	for _, name := range l.metaVoters() {
 		e, known := view.Find(name)
 		other := l.Peers.Stranger(name)
+		name = core.PeerName(l.Image.Load(), name)
 		switch {
 		case known && e.State == discovery.Alive:
 		case other != "":
 			absent = append(absent, fmt.Sprintf("%s (in another cluster, %s)", name, other))
 		case known && e.GossipAddr != "":
-			absent = append(absent, fmt.Sprintf("%s (last seen at %s)", name, e.GossipAddr))
+			absent = append(absent, fmt.Sprintf("%s, last seen at %s", name, e.GossipAddr))
 		default:
 			absent = append(absent, name)
 		}
@@ -72,7 +73,7 @@ func (l *Manager) absentVoters() string {
 	if len(absent) == 0 {
 		return ""
 	}
-	return "; not here: " + strings.Join(absent, ", ")
+	return "; missing: " + strings.Join(absent, "; ")
 }
 
 // metaVoters returns the names of the nodes that vote on the metadata, as far as they are known.

@@ -98,7 +98,7 @@ func (l *Manager) AskToJoin(peer string) (formation.Membership, error) {
 	case resp.Refused != "":
 		err = &formation.Refusal{Reason: resp.Refused}
 	case resp.ClusterID == "" || resp.MetaReplica == 0:
-		err = errors.New("its answer is incomplete")
+		err = errors.New("the peer's join response is incomplete")
 	}
 	return formation.Membership{ClusterID: resp.ClusterID, MetaReplica: resp.MetaReplica, NodeID: resp.NodeID, Founders: resp.Founders}, err
 }
@@ -143,7 +143,7 @@ func (l *Manager) stands(ctx context.Context, _ string, req *standsRequest) (*st
 // askFormation sends the actor a question, and waits for the answer.
 func (l *Manager) askFormation(ctx context.Context, question func(reply func(bool, error)) any) (bool, error) {
 	if !l.formation.Runs() {
-		return false, errors.New("it is a member of a cluster or still starting")
+		return false, errors.New("the node already belongs to a cluster or is still starting")
 	}
 	var (
 		yes     bool
@@ -166,14 +166,14 @@ func (l *Manager) askFormation(ctx context.Context, question func(reply func(boo
 func (l *Manager) answerJoin(ctx context.Context, peer string, req *joinRequest) (*joinResponse, error) {
 	own, image := l.Place.Load(), l.Image.Load()
 	if own == nil {
-		return nil, errors.New("it is not in a cluster itself")
+		return nil, errors.New("the node does not belong to a cluster yet")
 	}
 	resp := &joinResponse{ClusterID: own.ClusterID}
 	if !core.HasCluster(image) {
 		if resp.place(own.Founders, peer) {
 			return resp, nil
 		}
-		return nil, errors.New("its cluster is not complete yet")
+		return nil, errors.New("the node's cluster has not finished its bootstrap")
 	}
 	var founders []formation.Founder
 	for _, m := range core.InitialMembers(image, image.Shard(core.MetaShard)) {
@@ -195,7 +195,7 @@ func (l *Manager) answerJoin(ctx context.Context, peer string, req *joinRequest)
 	}
 	resp.NodeID = res.BrokerID
 	if res, err = l.Propose(ctx, &metafsm.AddReplica{Shard: core.MetaShard, Node: resp.NodeID}); err != nil {
-		return nil, fmt.Errorf("add a replica of the metadata: %w", err)
+		return nil, fmt.Errorf("add a metadata replica: %w", err)
 	}
 	resp.MetaReplica = res.ReplicaID
 	return resp, nil

@@ -170,11 +170,11 @@ func (l *Manager) Start(ctx context.Context) error {
 func RestartReason(err error) string {
 	switch {
 	case isLostState(err):
-		return "this node starts again, without a vote"
+		return "local Raft state is lost or outdated; restarting without a vote"
 	case errors.Is(err, ErrSuperseded):
-		return "the metadata went on without this node while it started: it starts again"
+		return "the local metadata replica was removed during startup; restarting to get a new one"
 	case errors.Is(err, errIncompleteBootstrap):
-		return "this node starts again as a new one: " + err.Error()
+		return "restarting as a new node: " + err.Error()
 	case errors.Is(err, errRejoin):
 		return errRejoin.Error()
 	}

@@ -13,7 +13,7 @@ const positionsInterval = 10 * time.Minute
 // SavePositions writes down what others have promised, if the disk has room for it: a node does without.
 func (l *Manager) SavePositions() {
 	if err := l.writePositions(); err != nil {
-		l.Logger.Info().Err(err).Msg("it is not noted how far other nodes have come")
+		l.Logger.Info().Err(err).Msg("cannot save the log positions acknowledged by peers")
 	}
 }
 

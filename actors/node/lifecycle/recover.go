@@ -34,7 +34,7 @@ func (l *Manager) recoverPending(ctx context.Context) error {
 			return fmt.Errorf("recover shard %d: %w", p.Shard, err)
 		}
 		l.Logger.Warn().Uint64("shard", p.Shard).Uint64("from_replica", p.Replica).Uint64("replica", to).
-			Msg("the shard goes on with this node's replica; what others had beyond it is lost")
+			Msg("shard recovered from the local replica; entries that only other replicas had are lost")
 	}
 	if len(l.pending) == 0 {
 		return nil
@@ -61,7 +61,7 @@ func (l *Manager) claim(ctx context.Context, p datadir.PendingReplica) (uint64, 
 		return s.Initial[0].ReplicaID, nil // it was given before a crash
 	}
 	l.Logger.Error().Uint64("shard", p.Shard).Uint64("replica", p.Replica).
-		Msg("the shard was not recovered from this node: it is gone, or goes on with a replica of another node")
+		Msg("shard not recovered from this node: it was deleted or recovered from another node")
 	return 0, nil
 }
 

@@ -20,7 +20,7 @@ import (
 func (l *Manager) join(ctx context.Context) error {
 	if cmd := l.Founding(); cmd != nil {
 		if _, err := l.proposeUntilApplied(ctx, cmd); err != nil {
-			return fmt.Errorf("form the cluster: %w", err)
+			return fmt.Errorf("bootstrap the cluster: %w", err)
 		}
 	}
 	res, err := l.proposeUntilApplied(ctx, l.Registration())
@@ -63,12 +63,12 @@ func (l *Manager) proposeUntilApplied(ctx context.Context, cmd metafsm.Command) 
 			if err := l.abandonBootstrap(); err != nil {
 				return res, err
 			}
-			status := "waiting for a leader of the cluster's metadata: a majority of its nodes must run"
+			status := "waiting for a metadata leader: a majority of the metadata voters must be running"
 			if absent := l.absentVoters(); absent != "" {
 				status += absent + "; " + l.RecoveryAdvice(l.Dir.Path)
 			}
 			l.SetStatus(cmp.Or(l.metaQuorumLost(), status))
-			l.Logger.Info().Msg(l.Status())
+			l.logWaiting(l.Status())
 		default:
 			return res, err
 		}
@@ -84,7 +84,7 @@ func (l *Manager) setInitialLevel(ctx context.Context) error {
 		return nil
 	}
 	if _, err := l.proposeUntilApplied(ctx, &metafsm.SetLevel{Level: to}); err != nil {
-		return fmt.Errorf("begin at level %d: %w", to, err)
+		return fmt.Errorf("set the initial feature level to %d: %w", to, err)
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func (l *Manager) awaitShards(ctx context.Context) error {
 			}
 			told, late = l.Work.Now(), true
 			l.SetStatus("waiting for the leaders of shards " + core.IDs(l.Shards.NotReady()))
-			l.Logger.Info().Msg(l.Status())
+			l.logWaiting(l.Status())
 		}
 	}
 	l.SetStatus("")

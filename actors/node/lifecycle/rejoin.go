@@ -22,7 +22,7 @@ import (
 // from its disk before they say so.
 
 // errRejoin ends a start of a node without its memory. The next one joins the cluster.
-var errRejoin = errors.New("this node has lost its memory, the others have all of it: it joins the cluster anew")
+var errRejoin = errors.New("local Raft state is lost; peers hold all committed data; rejoining as a new member")
 
 // methodSpare asks a member if the cluster holds all that the caller's shards have without
 // the caller, which has lost its memory.
@@ -45,11 +45,11 @@ const askPause = 500 * time.Millisecond
 // returns errRejoin. It returns another error if nobody has what is lost.
 func (l *Manager) rejoinAsNew(ctx context.Context) error {
 	lost := *l.lost.Load()
-	l.Logger.Warn().Str("lost", lost).Msg("this node does not vote: it has lost what it must remember")
+	l.Logger.Warn().Str("lost", lost).Msg("local Raft state is lost; this node does not vote until it has rejoined")
 	told := l.Work.Now()
 	for {
 		if l.isAlone() {
-			return &datadir.StorageError{Err: fmt.Errorf("%s; no other node is known that has a copy: put back what is missing, name another node of the cluster with --join if there is one, or start with an empty data directory, without what was stored here", lost)}
+			return &datadir.StorageError{Err: fmt.Errorf("%s; no known node has a replica: restore the missing files, pass another node of the cluster to --join if there is one, or give up the data and start with an empty data directory", lost)}
 		}
 		answer := l.askReplaceable(ctx)
 		switch {
@@ -58,10 +58,10 @@ func (l *Manager) rejoinAsNew(ctx context.Context) error {
 		case answer.Refused != "":
 			return &datadir.StorageError{Err: fmt.Errorf("%s; %s", lost, answer.Refused)}
 		}
-		l.SetStatus(fmt.Sprintf("waiting for the other nodes, since %s: %s", lost, answer.Waiting))
+		l.SetStatus(fmt.Sprintf("local Raft state is lost (%s); waiting for the other nodes before rejoining: %s", lost, answer.Waiting))
 		if l.Since(told) >= statusInterval {
 			told = l.Work.Now()
-			l.Logger.Info().Msg(l.Status())
+			l.logWaiting(l.Status())
 		}
 		if l.Pause(ctx, askPause) != nil {
 			return context.Cause(ctx)
@@ -76,13 +76,13 @@ func (l *Manager) isAlone() bool {
 
 // askReplaceable asks the live nodes until one gives an answer that decides.
 func (l *Manager) askReplaceable(ctx context.Context) spareResponse {
-	out, problem := spareResponse{}, "none of them is here"
+	out, problem := spareResponse{}, "no other node is reachable"
 	for _, e := range l.others() {
 		var resp spareResponse
 		err := l.CallWithin(ctx, core.CallTimeout, e.Name, methodSpare, &spareRequest{BootEpoch: l.BootEpoch}, &resp)
 		switch {
 		case err != nil:
-			problem = fmt.Sprintf("%s at %s: %v", e.Name, e.GossipAddr, err)
+			problem = fmt.Sprintf("%s at %s: %v", core.PeerName(l.Image.Load(), e.Name), e.GossipAddr, err)
 		case resp.Spared, resp.Refused != "":
 			return resp
 		default:
@@ -97,7 +97,7 @@ func (l *Manager) askReplaceable(ctx context.Context) spareResponse {
 // is given to it.
 func (l *Manager) answerSpare(ctx context.Context, peer string, req *spareRequest) (*spareResponse, error) {
 	if l.lost.Load() != nil {
-		return nil, errors.New("it has lost its memory, too")
+		return nil, errors.New("that node has also lost its Raft state")
 	}
 	l.lostState.Store(peer, true)
 	if reason := l.metaQuorumLost(); reason != "" {
@@ -115,7 +115,7 @@ func (l *Manager) answerSpare(ctx context.Context, peer string, req *spareReques
 		return &spareResponse{Spared: true}, nil // it was removed, or never registered
 	}
 	if e, _ := l.Peers.View().Find(peer); e.BootEpoch != req.BootEpoch {
-		return &spareResponse{Waiting: "another process has its name"}, nil
+		return &spareResponse{Waiting: "another process is running with this node's identity"}, nil
 	}
 	if !node.Fenced {
 		if _, err := l.Propose(ctx, &metafsm.FenceBroker{ID: node.ID, BootEpoch: node.BootEpoch, Fenced: true}); err != nil {
@@ -145,8 +145,8 @@ func (l *Manager) metaQuorumLost() string {
 	if len(left) == len(voters) || len(left) > len(voters)/2 {
 		return ""
 	}
-	return fmt.Sprintf("%d of the %d nodes that vote on the cluster's metadata have lost their memory, so that there can be no majority: stop what is left (%s), "+
-		"run 'chronik doctor recover-shard --all --data-dir DIRECTORY' there and start it again; the others then get new copies",
+	return fmt.Sprintf("%d of the %d nodes that are metadata voters have lost their Raft state, so no quorum is possible: stop the remaining voters (%s), "+
+		"run 'chronik doctor recover-shard --all --data-dir DIRECTORY' there and restart them; the other nodes then get new replicas",
 		len(voters)-len(left), len(voters), strings.Join(left, ", "))
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"chronik/actors/node/core"
+
 	"chronik/actors/control/membership"
 	"chronik/actors/node/datadir"
 	"chronik/actors/peers/discovery"
@@ -21,7 +23,7 @@ func (l *Manager) TransferLeaders(ctx context.Context) error {
 		return nil
 	}
 	if l.Host.TransferLeaders(ctx) != nil {
-		l.Logger.Info().Msg("not all shards could be handed to other nodes in time: they elect new leaders")
+		l.Logger.Info().Msg("leadership transfer timed out; the remaining shards will elect new leaders")
 	}
 	return nil
 }
@@ -71,10 +73,11 @@ func (l *Manager) ReleaseVotes(ctx context.Context) error {
 		err := l.Call(ctx, other.Name, methodRelease, &releaseRequest{Node: l.ID(), BootEpoch: l.BootEpoch}, &resp)
 		switch {
 		case err != nil:
-			l.Logger.Warn().Err(err).Msgf("node %d could not take over: it serves nothing before this node runs again", other.ID)
+			l.Logger.Warn().Err(err).Int32("node", other.ID).Str("name", core.LabelOf(other)).
+				Msg("cannot release votes; the other node has no quorum until this node restarts")
 			return nil
 		case len(resp.Votes) == 0:
-			l.Logger.Info().Msgf("node %d goes on alone", other.ID)
+			l.Logger.Info().Int32("node", other.ID).Str("name", core.LabelOf(other)).Msg("votes released; the other node continues alone")
 			err := l.Dir.Update(func(id *datadir.Identity) { id.Released = true })
 			if err != nil && !vfs.IsFull(err) {
 				return err

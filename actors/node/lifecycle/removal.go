@@ -29,7 +29,7 @@ type removedResponse struct {
 // ErrSuperseded ends a node whose copy of the metadata is not one any more: it was
 // away for so long that another one votes in its place, or the metadata were
 // recovered from another node. The next start gets a new copy.
-var ErrSuperseded = errors.New("the cluster's metadata have gone on without this node's copy; start it again, it gets a new one")
+var ErrSuperseded = errors.New("this node's metadata replica was removed from the cluster; restart the node to get a new one")
 
 // checkMembership gets a new replica of the metadata if the cluster goes on without this
 // node's. Who cannot be asked is not: a start must not hang on it.
@@ -49,7 +49,7 @@ func (l *Manager) checkMembership(ctx context.Context) error {
 	}
 	resp, err := l.AskToJoin(peer)
 	if err != nil {
-		return fmt.Errorf("get a new copy of the metadata: %w", err)
+		return fmt.Errorf("request a new metadata replica: %w", err)
 	}
 	err = l.saveMembership(func(id *datadir.Identity) {
 		id.NodeID, id.MetaReplica, id.Founders = resp.NodeID, resp.MetaReplica, nil
@@ -57,7 +57,7 @@ func (l *Manager) checkMembership(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	l.Logger.Warn().Uint64("replica", resp.MetaReplica).Msg("the metadata have gone on without this node: it gets a new copy")
+	l.Logger.Warn().Uint64("replica", resp.MetaReplica).Msg("local metadata replica was removed; replicating a new one")
 	return nil
 }
 

@@ -75,7 +75,7 @@ func (l *Manager) ReplacePredecessor() {
 func (s *replacement) waits(reason string) {
 	if reason != s.last {
 		s.last = reason
-		s.Logger.Info().Str("reason", reason).Msg("this node cannot take the place of its former self yet")
+		s.Logger.Info().Str("reason", reason).Msg("cannot replace the previous incarnation yet")
 	}
 }
 
@@ -114,7 +114,7 @@ func (s *replacement) step(ctx context.Context) (done bool, err error) {
 		return false, err
 	}
 	for _, line := range steps {
-		s.Logger.Info().Msg(line)
+		s.Logger.Info().Str("step", line).Msg("replacing the previous incarnation")
 	}
 	return false, nil
 }

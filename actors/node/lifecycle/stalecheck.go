@@ -61,7 +61,7 @@ func (l *Manager) Cleared(peer string) bool {
 type lostStateError struct{ what string }
 
 func (e *lostStateError) Error() string {
-	return "this node has lost what it must remember: " + e.what + "; start it again, it gets a new copy"
+	return "local Raft state is lost: " + e.what + "; restart the node to rejoin as a new member"
 }
 
 // Is makes it one of the errors after which a node is started again.
@@ -76,7 +76,7 @@ func isLostState(err error) bool {
 // of all replicas, so none of them can be trusted.
 func (l *Manager) ReplicaLostEntries(shardID uint64) {
 	l.Work.Go("forgot", func() {
-		l.markStateLost(fmt.Sprintf("the leader of shard %d knows of entries that the replica here had acknowledged and does not have", shardID))
+		l.markStateLost(fmt.Sprintf("the local replica of shard %d lacks entries that it had acknowledged to its leader", shardID))
 	})
 }
 
@@ -142,11 +142,12 @@ func (l *Manager) checkOnce(peer string) bool {
 		return false
 	case err != nil: // of an older version, which knows nothing
 	case resp.Booted != 0:
-		l.markStateLost(fmt.Sprintf("its data directory is an older copy, since it has run again after that, at %s", time.UnixMilli(int64(resp.Booted)).UTC().Format(time.DateTime)))
+		l.markStateLost(fmt.Sprintf("the data directory is an older copy: the cluster knows of a later start of this node, at %s UTC", time.UnixMilli(int64(resp.Booted)).UTC().Format(time.DateTime)))
 		return true
 	case len(resp.Forgotten) > 0:
 		p := resp.Forgotten[0]
-		l.markStateLost(fmt.Sprintf("its data directory is an older copy, since its replica of shard %d had told %s of more than term %d, index %d", p.ShardID, peer, p.Term, p.LastIndex))
+		l.markStateLost(fmt.Sprintf("the data directory is an older copy: its replica of shard %d had acknowledged more to %s than term %d, index %d",
+			p.ShardID, core.PeerName(l.Image.Load(), peer), p.Term, p.LastIndex))
 		return true
 	}
 	l.stale.heard.Store(peer, true)
@@ -162,9 +163,9 @@ func (l *Manager) markStateLost(what string) {
 func (l *Manager) exitToRejoin(what string, note func(*datadir.Identity)) {
 	l.stale.over.Store(true)
 	l.EndAfter(&lostStateError{what}, func() {
-		l.Logger.Error().Str("lost", what).Msg("this node takes part in nothing more and starts anew: it has lost what it must remember")
+		l.Logger.Error().Str("lost", what).Msg("local Raft state is lost; leaving all shards to rejoin as a new member")
 		if err := l.Dir.Update(note); err != nil {
-			l.Logger.Error().Err(err).Msg("the next start has to find it out again")
+			l.Logger.Error().Err(err).Msg("cannot record the loss of Raft state; the next start must detect it again")
 		}
 	})
 }

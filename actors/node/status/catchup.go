@@ -74,7 +74,7 @@ func (x *Monitor) checkCatchUp(ctx context.Context) []string {
 
 // takingOver describes the state of the replacement of the node's previous incarnation.
 func (x *Monitor) takingOver(ctx context.Context, image *metafsm.Image, old *metafsm.Broker) string {
-	reason := fmt.Sprintf("this node is still taking over the replicas of its previous incarnation, node %d", old.ID)
+	reason := fmt.Sprintf("this node is still taking over the replicas of its previous incarnation, %s", image.NodeName(old.ID))
 	known, _ := x.GatherProgress(ctx, image)
 	if waiting, refused := known.Without(image, old.ID); waiting+refused != "" {
 		reason += ": " + waiting + refused

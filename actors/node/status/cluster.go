@@ -33,7 +33,7 @@ func (x *Monitor) Cluster(ctx context.Context) (*adminapi.Cluster, error) {
 		ClusterID: image.ClusterID(), Node: x.ID(), Controller: x.ControllerID(), MetadataVersion: image.Version(),
 		Level: image.Level(), UpgradeTo: changes.CommonLevel(image),
 		Topics: image.NumTopics(), Partitions: image.NumPartitions(),
-		Nodes: []adminapi.Node{}, Shards: []adminapi.Shard{}, Moves: []adminapi.Move{}, Problems: fullDisks(known.Full), Notes: notes,
+		Nodes: []adminapi.Node{}, Shards: []adminapi.Shard{}, Moves: []adminapi.Move{}, Problems: fullDisks(image, known.Full), Notes: notes,
 	}
 	for _, s := range image.Shards() {
 		p, told := known.Shards[s.ID]
@@ -52,7 +52,7 @@ func (x *Monitor) Cluster(ctx context.Context) (*adminapi.Cluster, error) {
 	for _, m := range image.Moves() {
 		c.Moves = append(c.Moves, moveStatus(image, m, known.Moves))
 	}
-	if lost := x.lostQuorum(c); lost != "" {
+	if lost := x.lostQuorum(image, c); lost != "" {
 		c.Problems = append(c.Problems, lost)
 	}
 	for _, conflict := range doctor.Conflicts(x.members(image)) {
@@ -173,7 +173,7 @@ func moveStatus(image *metafsm.Image, m *metafsm.Move, known map[uint64]mover.St
 
 // lostQuorum says in a sentence which nodes are needed, how the rest can go on without them
 // and what that loses, empty if every shard has a majority. c is what this node sees.
-func (x *Monitor) lostQuorum(c *adminapi.Cluster) string {
+func (x *Monitor) lostQuorum(image *metafsm.Image, c *adminapi.Cluster) string {
 	there := make(map[int32]bool)
 	for i := range c.Nodes {
 		n := &c.Nodes[i]
@@ -197,21 +197,21 @@ func (x *Monitor) lostQuorum(c *adminapi.Cluster) string {
 		return ""
 	}
 	slices.Sort(absent)
-	until := fmt.Sprintf("node %d runs again", absent[0])
+	until := image.NodeName(absent[0]) + " runs again"
 	if len(absent) > 1 {
-		until = "enough of the nodes " + core.IDs(absent) + " run again"
+		until = "enough of the nodes " + image.NodeNames(absent...) + " run again"
 	}
-	return fmt.Sprintf("shards %s take no records until %s; %s", core.IDs(shards), until, x.RecoveryAdvice(x.Dir.Path))
+	return fmt.Sprintf("shards %s have no quorum and reject writes until %s; %s", core.IDs(shards), until, x.RecoveryAdvice(x.Dir.Path))
 }
 
 // fullDisk says to people what is wrong and what helps.
-const fullDisk = "the disk is full, or nearly so, and takes no records: delete topics or records, shorten the retention, or give it more space; writing goes on by itself then"
+const fullDisk = "the disk is full or nearly full, so writes are rejected: delete topics or records, shorten retention, or add disk space; writes then resume automatically"
 
 // fullDisks says which nodes have one.
-func fullDisks(nodes []int32) []string {
+func fullDisks(image *metafsm.Image, nodes []int32) []string {
 	out := []string{}
 	for _, node := range slices.Sorted(slices.Values(nodes)) {
-		out = append(out, fmt.Sprintf("node %d: %s", node, fullDisk))
+		out = append(out, fmt.Sprintf("%s: %s", image.NodeName(node), fullDisk))
 	}
 	return out
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"chronik/actors/node/core"
+
 	"chronik/actors/health/doctor"
 	"chronik/actors/serve/handlers"
 	"chronik/cluster/metafsm"
@@ -21,10 +23,10 @@ func (x *Monitor) Diagnosis() (*adminapi.Diagnosis, error) {
 	case last == nil || !x.Ready.Load():
 		return nil, errors.New(cmp.Or(x.Status(), "the node is starting or stopping"))
 	case x.Since(last.at) > checkLimit:
-		return nil, fmt.Errorf("the node does not get on with examining itself since %s: restart it", last.at.Format(time.TimeOnly))
+		return nil, fmt.Errorf("the node's health check has been stuck since %s; restart the node", last.at.Format(time.TimeOnly))
 	}
 	image := x.Image.Load()
-	d := &adminapi.Diagnosis{Node: x.ID(), Name: x.Name, Peers: x.peers(image), Findings: []adminapi.Finding{}}
+	d := &adminapi.Diagnosis{Node: x.ID(), Name: x.Name, Label: x.DisplayName(), Peers: x.peers(image), Findings: []adminapi.Finding{}}
 	for _, f := range last.findings {
 		f.Nodes = []int32{d.Node}
 		x.addAffected(image, &f)
@@ -44,7 +46,7 @@ func (x *Monitor) peers(image *metafsm.Image) []adminapi.Peer {
 			continue
 		}
 		e, _ := view.Find(broker.Name)
-		out = append(out, adminapi.Peer{ID: broker.ID, Name: broker.Name, AdminAddr: e.AdminAddr})
+		out = append(out, adminapi.Peer{ID: broker.ID, Name: broker.Name, Label: core.LabelOf(broker), AdminAddr: e.AdminAddr})
 	}
 	return out
 }

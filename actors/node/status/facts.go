@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"chronik/actors/node/core"
+
 	"chronik/actors/health/doctor"
 	"chronik/cluster/groupfsm"
 	"chronik/cluster/metafsm"
@@ -20,7 +22,7 @@ func (x *Monitor) facts() *doctor.Facts {
 		f.Actors = append(f.Actors, doctor.Actor{Name: a.Ref.Name(), Cause: a.Cause, Waited: max(a.Waited, a.Busy)})
 	}
 	for _, b := range x.Unreached() {
-		f.Unreached = append(f.Unreached, doctor.Peer{ID: b.ID, Name: b.Name, Via: x.Leaders.Via(x.ID(), b.ID)})
+		f.Unreached = append(f.Unreached, doctor.Peer{ID: b.ID, Name: core.LabelOf(b), Via: x.Leaders.Via(x.ID(), b.ID)})
 	}
 	x.more(f)
 	image, now := x.Image.Load(), x.System.Elapsed()

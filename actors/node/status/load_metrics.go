@@ -34,11 +34,11 @@ func newLoadMetrics(x *Monitor) *loadMetrics {
 		bytesIn:    topic("produced_bytes_total", "Record batch bytes of a topic acknowledged to producers by this node."),
 		recordsOut: topic("fetched_records_total", "Records of a topic sent to consumers by this node."),
 		bytesOut:   topic("fetched_bytes_total", "Record batch bytes of a topic sent to consumers by this node."),
-		size:       topic("size_bytes", "Record batch bytes in the partitions of a topic that this node leads, of one replica."),
-		lag:        group("lag_records", "Records of a topic that a consumer group has yet to read. The node that coordinates the group tells it."),
-		lagSeconds: group("lag_seconds", "Age of the oldest record of a topic that a consumer group has yet to read, 0 if it has read all."),
-		leftOut: prometheus.NewDesc("chronik_metrics_left_out", "Topics, and groups' topics, of which this node tells nothing in its metrics, "+
-			"because there are more than 1000. Most goes through the others, and the others are furthest behind.", []string{"kind"}, nil),
+		size:       topic("size_bytes", "Record batch bytes in the partitions of a topic that this node leads, counting one replica."),
+		lag:        group("lag_records", "Records of a topic that a consumer group has not read yet. Reported by the group's coordinator."),
+		lagSeconds: group("lag_seconds", "Age of the oldest record of a topic that a consumer group has not read yet; 0 if it has no lag."),
+		leftOut: prometheus.NewDesc("chronik_metrics_left_out", "Topics and group-topic pairs omitted from this node's metrics. "+
+			"Only the 1000 busiest topics and the 1000 largest lags are exported.", []string{"kind"}, nil),
 	}
 }
 

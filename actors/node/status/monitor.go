@@ -120,14 +120,14 @@ func (x *Monitor) Measure() { x.Metrics.MustRegister(newReplication(x), newLoadM
 func (x *Monitor) Start() {
 	x.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: "chronik", Subsystem: "doctor", Name: "findings",
-		Help: "What this node finds wrong now with itself and with the shards that it leads.",
+		Help: "Current health findings about this node and the shards that it leads.",
 	}, func() float64 {
 		if last := x.last.Load(); last != nil {
 			return float64(len(last.findings))
 		}
 		return 0
 	}), &found{x, prometheus.NewDesc("chronik_doctor_found",
-		"What this node finds wrong now, by kind; 'chronik doctor check' says what to do.", []string{"kind"}, nil)})
+		"Current health findings of this node, by kind; run 'chronik doctor check' for advice.", []string{"kind"}, nil)})
 	x.startCatchUp()
 	x.Go("examiner", func() {
 		var record doctor.Record
@@ -205,12 +205,12 @@ func (x *Monitor) logFindings(now []adminapi.Finding) {
 	}
 	for i := range now {
 		if f := &now[i]; !in(before, f) {
-			x.Logger.Warn().Str("kind", f.Kind).Str("subject", f.Subject).Time("since", f.Since).Str("problem", f.Problem).Msg("something is wrong")
+			x.Logger.Warn().Str("kind", f.Kind).Str("subject", f.Subject).Time("since", f.Since).Str("problem", f.Problem).Msg("health finding raised")
 		}
 	}
 	for i := range before {
 		if f := &before[i]; !in(now, f) {
-			x.Logger.Info().Str("kind", f.Kind).Str("subject", f.Subject).Str("problem", f.Problem).Msg("it is over")
+			x.Logger.Info().Str("kind", f.Kind).Str("subject", f.Subject).Str("problem", f.Problem).Msg("health finding cleared")
 		}
 	}
 }

@@ -65,9 +65,9 @@ func (x *Monitor) Overview(ctx context.Context) (*adminapi.Overview, error) {
 		case err == nil:
 			all = append(all, o)
 		case x.IsLinked(n.Name):
-			out.Notes = append(out.Notes, fmt.Sprintf("node %d does not tell how it is: %v", n.ID, err))
+			out.Notes = append(out.Notes, fmt.Sprintf("%s did not report its health: %v", x.Image.Load().NodeName(n.ID), err))
 		default:
-			silent.Findings = append(silent.Findings, doctor.Silence(n.ID, core.LabelOf(n), "this node does not reach it"))
+			silent.Findings = append(silent.Findings, doctor.Silence(n.ID, core.LabelOf(n), "unreachable from this node"))
 		}
 	})
 	if err != nil {
@@ -118,7 +118,7 @@ func (x *Monitor) askOutlook(ctx context.Context, n *metafsm.Broker) (*outlook, 
 		return nil, err
 	}
 	if o.Diagnosis == nil {
-		return nil, errors.New("its answer is incomplete")
+		return nil, errors.New("the response is incomplete")
 	}
 	return o, nil
 }

@@ -93,14 +93,14 @@ func (x *Monitor) Degraded() []string {
 	}
 	out = append(out, x.givenUp.all()...)
 	if _, lost := x.Leaderless(); len(lost) > 0 {
-		out = append(out, "shards without a leader, since most of their voters are away: "+core.IDs(lost))
+		out = append(out, "shards without a leader because most of their voters are down: "+core.IDs(lost))
 	}
 	return out
 }
 
 // ErrActorGaveUp ends a node when a part of the node that it cannot do
 // without failed again and again.
-var ErrActorGaveUp = errors.New("a part of this node fails again and again; what it stored is whole, start it again, and report the error")
+var ErrActorGaveUp = errors.New("a component of this node failed repeatedly; stored data is intact; restart the node and report the error")
 
 // givenUp are the actors that supervision gave up while the node goes on.
 type givenUp struct {

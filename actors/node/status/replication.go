@@ -21,9 +21,9 @@ func newReplication(x *Monitor) *replication {
 	return &replication{
 		x:          x,
 		led:        desc("led_shards", "Shards that this node leads."),
-		leaderless: desc("leaderless_shards", "Shards with a replica here that knows no leader: nothing can be written to them through this node."),
-		under:      desc("under_replicated_shards", "Shards led here of which fewer voters are in sync than there should be."),
-		lag:        desc("follower_lag_entries", "Entries that a node's replicas lack of the shards led here; of its shards the one that lacks most.", "peer"),
+		leaderless: desc("leaderless_shards", "Shards whose replica on this node knows no leader. They cannot be written through this node."),
+		under:      desc("under_replicated_shards", "Shards led by this node with fewer in-sync voters than their replication factor."),
+		lag:        desc("follower_lag_entries", "Largest lag of a peer's replicas, in Raft entries, over the shards that this node leads.", "peer"),
 	}
 }
 

@@ -30,12 +30,12 @@ type txnWatch struct {
 func (x *Monitor) measureTxns() {
 	ended := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "chronik_txn_ended_total",
-		Help: "Transactions that this node coordinated and that ended: by commit or abort of their producer, by fence or by timeout.",
+		Help: "Transactions completed by this node's coordinators, by outcome: commit, abort, fence or timeout.",
 	}, []string{"how"})
 	x.Metrics.MustRegister(ended, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "chronik_txn_open", Help: "Transactions under way that this node coordinates, as of the last ten seconds.",
+		Name: "chronik_txn_open", Help: "Open transactions that this node coordinates, sampled within the last 10 seconds.",
 	}, func() float64 { return float64(x.txnLoad().Open) }), prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "chronik_txn_oldest_seconds", Help: "Age of the oldest transaction under way that this node coordinates, 0 if there is none.",
+		Name: "chronik_txn_oldest_seconds", Help: "Age of the oldest open transaction that this node coordinates; 0 if there is none.",
 	}, func() float64 { return x.txnLoad().OldestSeconds }))
 	x.txns.ended = map[txnfsm.End]prometheus.Counter{
 		txnfsm.EndCommit: ended.WithLabelValues("commit"), txnfsm.EndAbort: ended.WithLabelValues("abort"),

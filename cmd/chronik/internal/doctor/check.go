@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -202,7 +203,7 @@ func (a *answer) ask(ctx context.Context, f *doctorFlags) {
 // silence is the finding that a node does not tell how it is.
 func (a *answer) silence() adminapi.Finding {
 	if a.peer != nil {
-		return doctor.Silence(a.peer.ID, a.peer.Name, cli.ErrorLine(a.err))
+		return doctor.Silence(a.peer.ID, cmp.Or(a.peer.Label, a.peer.Name), cli.ErrorLine(a.err))
 	}
 	return adminapi.Finding{
 		Kind: adminapi.KindSilentNode, Subject: a.addr, Nodes: []int32{}, Topics: []adminapi.TopicPartitions{}, Groups: []string{},

@@ -162,7 +162,7 @@ func TestRecoverFromTheLossOfAMajority(t *testing.T) {
 	one := []string{"recover-shard", "--data-dir", c.dirs[0], "--shard", fmt.Sprint(longer), "--survivor", survey, "--dry-run"}
 	doctor(one...).fails(t, cli.ExitFailure, fmt.Sprintf("shard %d: node 99 (other) has more", longer))
 	doctor(append(one, "--force")...).ok(t)
-	doctor("recover-shard", "--data-dir", c.dirs[0], "--shard", "9999").fails(t, cli.ExitFailure, "there is none by the metadata on this node")
+	doctor("recover-shard", "--data-dir", c.dirs[0], "--shard", "9999").fails(t, cli.ExitFailure, "it does not exist in this node's metadata")
 	all := into[broker.Recovery](t, doctor("recover-shard", "--data-dir", c.dirs[0], "--all", "--survivor", survey, "--dry-run", "--json"))
 	require.Len(t, all.Shards, len(would.Shards)-1)
 	require.Len(t, all.Skipped, 1)

@@ -370,7 +370,7 @@ func TestNodeRefusesForeignDataDirectory(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(newer, "node.json"), []byte(`{"format":99}`), 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(other, "thesis.doc"), nil, 0o600))
 	flags := []string{"start", "--kafka-addr", "127.0.0.1:0", "--admin-addr", "127.0.0.1:0", "--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0", "--data-dir"}
-	runCommand(t, command(t, nil, append(flags, newer)...), "").fails(t, cli.ExitFailure, "is newer than this program knows")
+	runCommand(t, command(t, nil, append(flags, newer)...), "").fails(t, cli.ExitFailure, "is newer than this version supports")
 	runCommand(t, command(t, nil, append(flags, other)...), "").fails(t, cli.ExitFailure, "it is not a chronik data directory")
 }
 

@@ -1,14 +1,15 @@
-// Package events has what the actors of a node are told when something changes: one message for
-// each thing, whoever listens. Who leads a shard is told by [raft.LeaderInfo].
+// Package events defines the messages that notify a node's actors of changes to the cluster
+// metadata and to the node's role in a shard. Raft leadership changes are sent as
+// [raft.LeaderInfo].
 package events
 
 import "chronik/cluster/metafsm"
 
-// ImageChanged carries the present metadata. Only the newest matter.
+// ImageChanged carries the current metadata image. Only the newest one matters.
 type ImageChanged struct{ Image *metafsm.Image }
 
-// Or returns the newer of these metadata and others, which may be nil. What an actor is told when
-// it starts may come after later news.
+// Or returns the newer of m's image and known, which may be nil. The image that an actor receives
+// at startup can arrive after a later one.
 func (m ImageChanged) Or(known *metafsm.Image) *metafsm.Image {
 	if known != nil && known.Version() > m.Image.Version() {
 		return known
@@ -16,10 +17,10 @@ func (m ImageChanged) Or(known *metafsm.Image) *metafsm.Image {
 	return m.Image
 }
 
-// RoleChanged tells how this node stands to a shard.
+// RoleChanged reports this node's role in a shard.
 type RoleChanged struct {
 	ShardID uint64
-	// Leads tells that it leads the shard, and Serves that it has all that earlier leaders
-	// have committed, too.
+	// Leads is set if the node leads the shard. Serves is set once it also has everything that
+	// earlier leaders committed.
 	Leads, Serves bool
 }

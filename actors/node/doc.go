@@ -1,7 +1,7 @@
-// Package node is the one way to build a node. A process and the simulation both call it, and give
-// it their ports: nothing in it or below it reads a clock, draws random numbers, starts a
-// goroutine, opens a socket or waits but by those.
+// Package node composes a node from packages core, lifecycle, changes, integrity and status. The
+// broker and the simulation both build nodes here and supply the ports: this package and those
+// below it use clocks, randomness, goroutines, sockets and waits only through them.
 //
-// The owner calls [New] and [Node.Open], makes the node's system of actors and its links, and calls
-// [Node.Start]. When clients can connect it calls [Node.Serve], and in the end [Node.Stop].
+// The owner calls [New] and [Node.Open], creates the actor system and the peer links, and calls
+// [Node.Start]. It calls [Node.Serve] once clients can connect, and [Node.Stop] to shut down.
 package node

@@ -15,20 +15,19 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// Settings are how a node does its work.
+// Settings configure a node.
 type Settings struct {
-	// Self is what it tells of itself, but for the name and boot epoch, which its data
-	// directory gives.
+	// Self describes the node. Its name and boot epoch come from the data directory instead.
 	Self      core.Self
 	Dir       datadir.Options
 	Actors    core.Options
 	Lifecycle lifecycle.Options
 	Integrity integrity.Options
-	// Facts adds to what the doctor is told what only the owner knows: its clients and certificates.
+	// Facts adds the health facts that only the owner knows: clients and certificates.
 	Facts func(*doctor.Facts)
 }
 
-// Node is a whole node.
+// Node is a complete node.
 type Node struct {
 	*core.Node
 	Lifecycle *lifecycle.Manager
@@ -78,11 +77,11 @@ func (n *Node) Open() error {
 	return n.Lifecycle.LoadState()
 }
 
-// Start returns when the node can serve clients. ctx bounds the start only. After some errors it
-// has to be built and started again, see [lifecycle.RestartReason].
+// Start returns when the node can serve clients. ctx bounds only the startup. After some errors the
+// node must be built and started again; see [lifecycle.RestartReason].
 func (n *Node) Start(ctx context.Context) error { return n.Lifecycle.Start(ctx) }
 
-// host starts hosting what the metadata say this node hosts.
+// host starts the replicas that the metadata assigns to this node, and their monitoring.
 func (n *Node) host() error {
 	n.Monitor.Measure()
 	if err := n.Integrity.Start(); err != nil {
@@ -101,7 +100,7 @@ func (n *Node) Serve() {
 	n.Peers.SetHealth(gossip.HealthReady)
 }
 
-// Change takes the next steps of what an operator asks for.
+// Change takes the next steps of a cluster change requested by an operator.
 func (n *Node) Change(ctx context.Context, c adminapi.Change) (*adminapi.Progress, error) {
 	return n.changes.Step(ctx, c)
 }
@@ -111,13 +110,13 @@ func (n *Node) CanStop(ctx context.Context, q adminapi.StopQuery) (*adminapi.Sto
 	return n.changes.CanStop(ctx, q)
 }
 
-// ViewChanged takes from gossip who is there. It does not wait.
+// ViewChanged receives a new gossip view. It does not block.
 func (n *Node) ViewChanged(v *discovery.View) {
 	n.Lifecycle.ViewChanged(v)
 	n.NotifyController()
 }
 
-// PeerChanged takes from a link that its peer is reached, or not any more. It does not wait.
+// PeerChanged records that a peer has connected or disconnected. It does not block.
 func (n *Node) PeerChanged(peer string, up bool) {
 	n.SetLinked(peer, up)
 	n.PublishCondition()

@@ -11,28 +11,28 @@ import (
 	"chronik/cluster/replica"
 )
 
-// Step is one of a stop.
+// Step is one step of a shutdown.
 type Step struct {
 	Name string
 	Do   func(context.Context) error
 }
 
-// Steps are those of a stop that are the owner's.
+// Steps are the owner's shutdown steps.
 type Steps struct {
-	// Clients come when others lead: they end with the last request being taken.
+	// Clients run after leadership was transferred. No request is accepted after them.
 	Clients []Step
-	// Requests come when coordinators have answered all who wait.
+	// Requests run after the coordinators have answered all pending requests.
 	Requests []Step
-	// Leave comes when the node has no votes to give up any more.
+	// Leave runs after the node has released its votes.
 	Leave []Step
-	// Last come when all is on the disk.
+	// Last runs after all data is on disk.
 	Last []Step
 }
 
-// Stop stops the node in order: leaders and their clients go to other nodes, no new requests,
-// coordinators, answers to the requests under way, votes, commit queues, a last checkpoint. Together
-// the steps are bounded by ctx and by the time for a shutdown, but for a moment that each has in any
-// case; the errors are returned after all of them.
+// Stop shuts the node down gracefully. In order, it transfers leadership, redirects clients, stops
+// accepting requests, stops the coordinators, answers requests in flight, releases its votes, stops
+// the commit queues and writes a final checkpoint. ctx and the shutdown timeout bound the whole
+// sequence, but each step gets at least stepLeast. All steps run; their errors are joined.
 func (n *Node) Stop(ctx context.Context, own Steps) error {
 	ctx, cancel := n.Work.Within(ctx, n.settings.Lifecycle.ShutdownTimeout)
 	defer cancel()
@@ -61,11 +61,11 @@ func (n *Node) Stop(ctx context.Context, own Steps) error {
 	return errors.Join(errs...)
 }
 
-// stepLeast is what each step of a stop has in any case: if the ones before it took all the
-// time, those that only take a moment are still done.
+// stepLeast is the minimum time for each step, so that quick steps still complete after a slow one
+// has used up the timeout.
 const stepLeast = 100 * time.Millisecond
 
-// atLeast returns a context that ends with ctx, but not before the duration has passed.
+// atLeast returns a context that lasts as long as ctx, but at least d.
 func (n *Node) atLeast(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	if left, ok := n.Work.Left(ctx); ctx.Err() == nil && (!ok || left >= d) {
 		return ctx, func() {}
@@ -73,8 +73,8 @@ func (n *Node) atLeast(ctx context.Context, d time.Duration) (context.Context, c
 	return n.Work.Within(context.Background(), d)
 }
 
-// lastCheckpoint makes the next start fast: it has little to replay. When the disk
-// has no time for it, that start takes some seconds longer and nothing else.
+// lastCheckpoint shortens the log replay of the next start. If it times out, that start only takes
+// a few seconds longer.
 func (n *Node) lastCheckpoint(ctx context.Context) error {
 	if n.Failed() {
 		return errors.New("skipped after a storage failure")

@@ -16,7 +16,7 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// methodLeave tells a node that it is removed from the cluster: it stops.
+// methodLeave notifies a node that it is being removed from the cluster, so it stops.
 const methodLeave = "cluster.leave"
 
 const (
@@ -57,9 +57,9 @@ func (n *Runner) Handle() {
 	}))
 }
 
-// Step takes the next steps of a change. It may run on any node and on several
-// at once: each step is a metadata command that is refused where it does not fit
-// any more, and what is next is found out anew each time.
+// Step takes the next steps of a change. It may run on any node, and on several concurrently: each
+// call plans from the current metadata, and each step is a metadata command that is rejected if it
+// no longer applies.
 func (n *Runner) Step(ctx context.Context, c adminapi.Change) (*adminapi.Progress, error) {
 	if _, err := n.Served(); err != nil {
 		return nil, err
@@ -94,15 +94,15 @@ func (n *Runner) Step(ctx context.Context, c adminapi.Change) (*adminapi.Progres
 	return x.out, nil
 }
 
-// Remove takes the next steps to remove a node that is away, by metadata that are present, and
-// returns them in words.
+// Remove takes the next steps to remove a node that is down, and describes them. image must be
+// current.
 func (n *Runner) Remove(ctx context.Context, image *metafsm.Image, name string) ([]string, error) {
 	x := &change{n: n, image: image, out: &adminapi.Progress{}}
 	err := x.remove(ctx, name, false)
 	return x.out.Steps, err
 }
 
-// Prefer evens out who should lead the shards.
+// Prefer balances the preferred leaders of the shards.
 func (n *Runner) Prefer(ctx context.Context, image *metafsm.Image) error {
 	x := &change{n: n, image: image}
 	for _, p := range placement.EvenLeaders(image) {
@@ -113,7 +113,7 @@ func (n *Runner) Prefer(ctx context.Context, image *metafsm.Image) error {
 	return nil
 }
 
-// change is one request for a change under way.
+// change is the state of one change request.
 type change struct {
 	n     *Runner
 	image *metafsm.Image
@@ -128,7 +128,7 @@ func (x *change) wait(format string, a ...any) {
 	x.out.Waiting = append(x.out.Waiting, fmt.Sprintf(format, a...))
 }
 
-// called returns the brokers that people call so.
+// called returns the brokers that have the given display name.
 func (x *change) called(name string) (named []*metafsm.Broker) {
 	for _, b := range x.image.Brokers() {
 		if name != "" && core.LabelOf(b) == name {
@@ -159,7 +159,7 @@ func (x *change) broker(node string) (*metafsm.Broker, error) {
 	return nil, adminapi.Refuse("there is no node %s in the cluster", node)
 }
 
-// propose proposes a command and refuses what the machine refuses.
+// propose proposes a command and turns a rejection by the state machine into a refusal.
 func (x *change) propose(ctx context.Context, cmd metafsm.Command) error {
 	res, err := x.n.Client().Propose(ctx, cmd)
 	switch {
@@ -173,8 +173,8 @@ func (x *change) propose(ctx context.Context, cmd metafsm.Command) error {
 	return nil
 }
 
-// transferLeader hands a shard to a node and makes that its preferred leader:
-// leadership would return to the old one otherwise.
+// transferLeader transfers a shard's leadership to a node and makes that node the preferred leader.
+// Leadership would otherwise move back.
 func (x *change) transferLeader(ctx context.Context, shardID uint64, node string) error {
 	s := x.image.Shard(shardID)
 	if s == nil {
@@ -210,14 +210,14 @@ func (x *change) transferLeader(ctx context.Context, shardID uint64, node string
 	return nil
 }
 
-// ask asks a shard's leader how far its replicas follow.
+// ask requests a shard's replication progress from its leader.
 func (x *change) ask(ctx context.Context, shardID uint64) (progress.Shard, error) {
 	ctx, cancel := x.n.Work.Within(ctx, core.AnswerTimeout)
 	defer cancel()
 	return x.n.Ask(ctx, shardID)
 }
 
-// lead has a replica lead its shard, and tells if it does now.
+// lead transfers a shard's leadership to a replica and reports whether the replica now leads.
 func (x *change) lead(ctx context.Context, s *metafsm.Shard, r metafsm.Replica) bool {
 	if leader, err := x.n.LeaderOf(s.ID); err == nil && leader.ID == r.NodeID {
 		return true
@@ -232,7 +232,7 @@ func (x *change) lead(ctx context.Context, s *metafsm.Shard, r metafsm.Replica) 
 	return true
 }
 
-// drain takes leaders and replicas from a running node, which gets no others.
+// drain cordons a running node and moves its leaders and replicas to other nodes.
 func (x *change) drain(ctx context.Context, node string) error {
 	n, err := x.broker(node)
 	if err != nil {
@@ -275,7 +275,7 @@ func (x *change) undrain(ctx context.Context, node string) error {
 	return nil
 }
 
-// evacuate takes the next steps of an evacuation and tells if it is done.
+// evacuate takes the next steps of an evacuation and reports whether it is done.
 func (x *change) evacuate(ctx context.Context, n *metafsm.Broker, metadata, replace bool) (done bool, err error) {
 	e := placement.Evacuate(x.image, n.ID, metadata, replace, x.n.Placement())
 	if e.Refused != "" {
@@ -291,8 +291,8 @@ func (x *change) evacuate(ctx context.Context, n *metafsm.Broker, metadata, repl
 	return e.Done(), nil
 }
 
-// transferMetadata takes the leadership of the metadata from a node, and tells if it
-// is elsewhere now.
+// transferMetadata moves the leadership of the metadata shard off a node and reports whether
+// another node leads it now.
 func (x *change) transferMetadata(ctx context.Context, n *metafsm.Broker) bool {
 	s := x.image.Shard(core.MetaShard)
 	if leader, err := x.n.LeaderOf(core.MetaShard); err == nil && leader.ID != n.ID {
@@ -338,7 +338,7 @@ func (x *change) remove(ctx context.Context, node string, force bool) error {
 	return nil
 }
 
-// removedAlready makes a repeated removal a success: ids are not given twice.
+// removedAlready makes a repeated removal succeed. Node ids are never reused.
 func (x *change) removedAlready(node string, unknown error) error {
 	id, err := strconv.ParseInt(node, 10, 32)
 	if err != nil || id < 1 || int32(id) >= x.image.NextBrokerID() {
@@ -349,8 +349,8 @@ func (x *change) removedAlready(node string, unknown error) error {
 	return nil
 }
 
-// dismiss takes from a running node what others can take over, and has it stop.
-// Once it counts as away it is removed like any other.
+// dismiss moves what it can off a running node and asks the node to stop. Once fenced, the node is
+// removed like any other.
 func (x *change) dismiss(ctx context.Context, n *metafsm.Broker) error {
 	if n.ID == x.n.ID() {
 		return adminapi.Refuse("%s cannot remove itself; send the request to another node", x.image.NodeName(n.ID))
@@ -360,7 +360,7 @@ func (x *change) dismiss(ctx context.Context, n *metafsm.Broker) error {
 	}
 	done, err := x.evacuate(ctx, n, false, true)
 	if _, refused := errors.AsType[*adminapi.Refusal](err); refused {
-		done, err = true, nil // nobody can take the rest over, and without it there is a majority
+		done, err = true, nil // no node can take the rest, and the shards keep a quorum without it
 	}
 	if err != nil || !done {
 		return err

@@ -14,7 +14,7 @@ func (x *change) rebalance(ctx context.Context, dryRun bool) error {
 		return err
 	}
 	if !x.out.Done && !dryRun {
-		return nil // the rest follows once leaders lead
+		return nil // continue once leadership has moved
 	}
 	even, err := x.balanceReplicas(ctx, dryRun)
 	x.out.Done = x.out.Done && even
@@ -27,11 +27,11 @@ func (x *change) rebalance(ctx context.Context, dryRun bool) error {
 	return x.spreadVoters(ctx, dryRun)
 }
 
-// maxReplacements is how many shards get another member at the same time.
+// maxReplacements is the number of shards in which a replica is replaced concurrently.
 const maxReplacements = 4
 
-// balanceReplicas begins the next replacements, once those under way have ended, and
-// tells if there are none.
+// balanceReplicas starts the next replica replacements once those in flight have finished. It
+// reports whether none are left.
 func (x *change) balanceReplicas(ctx context.Context, dryRun bool) (even bool, err error) {
 	settled := x.membersSettled()
 	if !settled && !dryRun {
@@ -58,7 +58,8 @@ func (x *change) balanceReplicas(ctx context.Context, dryRun bool) (even bool, e
 	return len(plan) == 0, nil
 }
 
-// membersSettled tells if no shard's members on live nodes change, and notes which do.
+// membersSettled reports whether no replica on a live node is being added or removed, and lists
+// those that are.
 func (x *change) membersSettled() bool {
 	settled := true
 	for _, s := range x.image.Shards() {
@@ -81,11 +82,11 @@ func (x *change) membersSettled() bool {
 	return settled
 }
 
-// maxMoves is how many partitions a rebalance has on their way. What serves only together goes
-// together, however many they are.
+// maxMoves is the number of concurrent partition moves of a rebalance. Tied moves start together
+// even if they exceed it.
 const maxMoves = 8
 
-// balancePartitions begins the next moves, once those under way have ended.
+// balancePartitions starts the next moves once those in flight have finished.
 func (x *change) balancePartitions(ctx context.Context, dryRun bool) error {
 	for _, m := range x.image.Moves() {
 		if t := x.image.TopicByID(m.Topic); t != nil {
@@ -120,10 +121,10 @@ func (x *change) balancePartitions(ctx context.Context, dryRun bool) error {
 	return nil
 }
 
-// balanceLeaders makes preferred leaders even and lets them lead.
+// balanceLeaders balances the preferred leaders and transfers leadership to them.
 func (x *change) balanceLeaders(ctx context.Context, dryRun bool) error {
 	prefer := placement.EvenLeaders(x.image)
-	first := make(map[uint64]uint64) // preferred replica by shard, as it will be
+	first := make(map[uint64]uint64) // new preferred replica by shard
 	for i := range prefer {
 		p := &prefer[i]
 		first[p.Command.Shard] = p.Command.ReplicaID

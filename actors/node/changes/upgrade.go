@@ -7,8 +7,8 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// CommonLevel returns the highest level that all registered nodes support, those
-// that are away included: they may come back.
+// CommonLevel returns the highest feature level that all registered nodes support. Nodes that are
+// down count, because they may return.
 func CommonLevel(image *metafsm.Image) uint32 {
 	level := uint32(0)
 	for at, b := range image.Brokers() {
@@ -21,9 +21,9 @@ func CommonLevel(image *metafsm.Image) uint32 {
 	return level
 }
 
-// upgrade finalizes the highest level that all nodes support (R5). The metadata
-// rise by it at once; the leaders of the other shards follow. Nothing leads back:
-// an operator decides when, not the arrival of the last new program.
+// upgrade finalizes the highest feature level that all nodes support (R5). The metadata shard rises
+// immediately and the leaders of the other shards follow. The change is irreversible, so an
+// operator triggers it, not the start of the last upgraded binary.
 func (x *change) upgrade(ctx context.Context, dryRun bool) error {
 	from, to := x.image.Level(), CommonLevel(x.image)
 	var old []int32

@@ -16,21 +16,21 @@ type Actors struct {
 	Checkpointer, Metadata, Controller, Replicas, Membership, Mover Actor
 }
 
-// Actor is one of the node's actors, or none yet.
+// Actor refers to one of the node's actors. The zero value refers to none.
 type Actor struct{ ref atomic.Pointer[runtime.Ref] }
 
-// Send sends it a message if it is there.
+// Send sends msg to the actor, if it has been spawned.
 func (a *Actor) Send(msg any) {
 	if ref := a.ref.Load(); ref != nil {
 		ref.Send(msg)
 	}
 }
 
-// Runs tells if it is there.
+// Runs reports whether the actor has been spawned.
 func (a *Actor) Runs() bool { return a.ref.Load() != nil }
 
-// Spawn starts an actor of the node's. What it must know is told by brief to each instance,
-// and once more when the news reach it, for what changed in between.
+// Spawn starts an actor and stores it in a, which may be nil. brief, if set, then sends the actor
+// the current state, which covers events that it missed before it was stored.
 func (s *Actors) Spawn(a *Actor, name string, producer func() runtime.Actor, brief func(*runtime.Ref)) error {
 	ref, err := s.System.Spawn(runtime.Props{Name: name, New: producer})
 	if err != nil {

@@ -13,16 +13,15 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// Methods that a member of the cluster calls of another.
+// Peer methods of partition moves.
 const (
-	// methodPull asks a replica of a partition's old shard for records.
+	// methodPull requests records from a replica of the partition's source shard.
 	methodPull = "moves.pull"
-	// methodSeal asks the leader of the old shard to stop.
+	// methodSeal asks the leader of the source shard to stop accepting writes.
 	methodSeal = "moves.seal"
 )
 
-// AnswerTimeout bounds how long another node is waited for by who wants to see the cluster's
-// state.
+// AnswerTimeout bounds the wait for a peer when collecting the cluster's state.
 const AnswerTimeout = time.Second
 
 // CallTimeout bounds a call to another node.
@@ -41,18 +40,18 @@ type Network struct {
 	lost map[string]time.Time // when each disconnected peer was lost
 }
 
-// Call calls a method of another node. A nil resp throws the answer away.
+// Call calls a peer method. A nil resp discards the response.
 func (n *Network) Call(ctx context.Context, peer, method string, req, resp any) error {
 	return call(ctx, n.Peers.Call, peer, method, req, resp)
 }
 
-// CallBulk is Call for large answers.
+// CallBulk is Call for large responses.
 func (n *Network) CallBulk(ctx context.Context, peer, method string, req, resp any) error {
 	return call(ctx, n.Peers.CallBulk, peer, method, req, resp)
 }
 
-// Answer answers another node's call. Links let only those of the same cluster through, but for
-// what is [Unclustered].
+// Answer dispatches a peer's call. Links admit only members of the same cluster, except for the
+// bootstrap and join methods.
 func (n *Network) Answer(ctx context.Context, peer, name string, raw []byte) ([]byte, error) {
 	m, known := n.methods[name]
 	switch {
@@ -85,14 +84,14 @@ func call(
 	return msgpack.Unmarshal(raw, resp)
 }
 
-// method answers one kind of call.
+// method is the handler of a peer method.
 type method struct {
 	answer func(ctx context.Context, peer string, raw []byte) ([]byte, error)
 	early  bool
 }
 
-// Handle has the node answer a method while it is ready. Requests and answers only ever get new
-// fields. All methods are entered before the node has peers.
+// Handle registers a peer method that is served while the node is ready. Requests and responses may
+// only gain fields. All methods must be registered before the node has peers.
 func Handle[Q, R any](n *Network, name string, answer func(ctx context.Context, peer string, req *Q) (R, error)) {
 	n.methods[name] = method{answer: func(ctx context.Context, peer string, raw []byte) ([]byte, error) {
 		var req Q
@@ -107,17 +106,17 @@ func Handle[Q, R any](n *Network, name string, answer func(ctx context.Context, 
 	}}
 }
 
-// HandleEarly is Handle for what is answered also while the node starts: the other one may wait
-// for it.
+// HandleEarly is like Handle, but the method is also served during startup, when the caller may
+// depend on it.
 func HandleEarly[Q, R any](n *Network, name string, answer func(ctx context.Context, peer string, req *Q) (R, error)) {
 	Handle(n, name, answer)
 	n.methods[name] = method{n.methods[name].answer, true}
 }
 
-// Plain makes an answer of a function that does not wait, and does not care who asks.
+// Plain adapts a handler that does not block and ignores the caller.
 func Plain[Q, R any](answer func(req *Q) (R, error)) func(context.Context, string, *Q) (R, error) {
 	return func(_ context.Context, _ string, req *Q) (R, error) { return answer(req) }
 }
 
-// ErrNotReady is what a node answers that does not serve.
+// ErrNotReady is the response of a node that is not serving.
 var ErrNotReady = errors.New("the node is starting or stopping")

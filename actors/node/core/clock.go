@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// clockFile has what a start must know of the time of day.
+	// clockFile persists the wall clock's state across restarts.
 	clockFile = "clock.json"
-	// methodClock asks a node what its machine's clock shows.
+	// methodClock requests the time of a node's system clock.
 	methodClock = "cluster.clock"
 )
 
@@ -19,8 +19,8 @@ type clockResponse struct {
 	NowMs int64 `msgpack:"now_ms"`
 }
 
-// newClock makes the clock of the node's actors and records. If what was saved cannot be read, the
-// machine's clock is all there is.
+// newClock creates the wall clock for actors and records. If the saved state is unreadable, it
+// relies on the system clock alone.
 func (n *Node) newClock() *wallclock.Clock {
 	saved := new(wallclock.State)
 	if n.Dir.Load(clockFile, saved) != nil {
@@ -32,12 +32,12 @@ func (n *Node) newClock() *wallclock.Clock {
 	})
 }
 
-// ownClock tells what the machine's clock shows, right or wrong.
+// ownClock returns the uncorrected system time.
 func (n *Node) ownClock(*struct{}) (*clockResponse, error) {
 	return &clockResponse{NowMs: n.ports.Machine.Now().UnixMilli()}, nil
 }
 
-// otherClocks implements daytime.Options.Others.
+// otherClocks implements wallclock.Options.Others.
 func (n *Node) otherClocks(ctx context.Context, now func() time.Time) (ahead []time.Duration, nodes int) {
 	ctx, cancel := n.Work.Within(ctx, CallTimeout)
 	defer cancel()

@@ -8,17 +8,17 @@ import (
 	"chronik/cluster/gossip"
 )
 
-// How a node gets on is told to all, and leadership goes to who serves well
-// (leaders.Condition, membership.Nodes).
+// Each node publishes its condition, and leadership moves to healthy nodes (see leaders.Condition
+// and membership.Nodes).
 
-// SetDelay notes how long what this node leads has to wait for it, and tells the others.
+// SetDelay records and publishes the delay that this node adds to the shards it leads.
 func (n *Node) SetDelay(d time.Duration) {
 	n.delay.Store(int64(d))
 	n.PublishCondition()
 }
 
-// PublishCondition tells the other nodes how this one gets on. It may be called at any time,
-// from any goroutine.
+// PublishCondition publishes this node's condition to its peers. It may be called at any time, from
+// any goroutine.
 func (n *Node) PublishCondition() {
 	image := n.Image.Load()
 	if !n.Ready.Load() || image == nil {
@@ -35,7 +35,7 @@ func (n *Node) PublishCondition() {
 	n.Leaders.SetCondition(n.ID(), leaders.Condition{Delay: time.Duration(n.delay.Load()), Unreached: unreached}, nodes, n.Work.Now())
 }
 
-// PublishMetaLeader tells the other nodes if this one leads the metadata.
+// PublishMetaLeader publishes whether this node leads the metadata shard.
 func (n *Node) PublishMetaLeader() {
 	term := uint64(0)
 	if info := n.Raft.Leader(MetaShard, n.MetaReplica()); info.IsLocal() {
@@ -51,8 +51,8 @@ func (f fitness) Healthier(a, b int32, members []int32) bool {
 	return f.n.Leaders.Healthier(a, b, members, f.n.Work.Now())
 }
 
-// Recovered implements membership.Nodes. What a node gives away because it stops must not go back
-// to it, though it serves better than those that are left.
+// Recovered implements membership.Nodes. Leadership must not return to a stopping node, even if it
+// is healthier than the remaining ones.
 func (f fitness) Recovered(node int32) bool {
 	return !f.n.IsStopping(node) && f.n.Leaders.Recovered(node, f.n.Work.Now())
 }
@@ -64,8 +64,8 @@ func (f fitness) DegradedFor(node int32) time.Duration {
 // Stops implements membership.Nodes.
 func (f fitness) Stops(node int32) bool { return f.n.IsStopping(node) }
 
-// IsStopping tells if a node has said that it stops. This one takes nothing from others before
-// it has started either.
+// IsStopping reports whether a node has announced its shutdown. The local node also counts as
+// stopping during startup, so that it takes over no leadership.
 func (n *Node) IsStopping(node int32) bool {
 	if node == n.ID() {
 		return !n.Ready.Load()

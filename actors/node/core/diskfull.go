@@ -9,9 +9,9 @@ import (
 	"chronik/wal"
 )
 
-// A full disk ends no node. Nobody but its clients can make room if the disk is its own: they
-// have to be able to read, to commit and to delete. So it begins and goes on with what it
-// has, refuses records, and does later what needs room.
+// A full disk never stops a node. On a dedicated disk only clients can free space, so they must be
+// able to read, commit offsets and delete. The node therefore starts and keeps running, rejects
+// writes, and defers work that needs space.
 
 // Store is the node's durable state. [Node.Open] sets Dir; Log and Raft are set once the node
 // belongs to a cluster.
@@ -22,26 +22,26 @@ type Store struct {
 	starved atomic.Bool // a checkpoint failed for lack of disk space
 }
 
-// DiskFull tells if the node takes no records for lack of room. The log and the replicas may
-// lie on different disks: of the log's the free space is known, the other one is found full
-// by a checkpoint.
+// DiskFull reports whether the node rejects writes for lack of disk space. The write-ahead log and
+// the replicas may be on different disks: the log's free space is measured, and a failed checkpoint
+// reveals that the other disk is full.
 func (s *Store) DiskFull() bool {
 	return s.Log.DiskState() == wal.DiskNearlyFull || s.starved.Load()
 }
 
-// lacksRoom tells if a shard that is led here takes no records: its entries have to fit on
-// this node's disk, and on those of a majority.
+// lacksRoom reports whether a shard led here must reject writes. Its entries must fit on the local
+// disk and on the disks of a majority.
 func (s *Store) lacksRoom(shardID uint64) bool {
 	return s.DiskFull() || s.Raft.LacksRoom(shardID)
 }
 
-// RoomChanged has those ask DiskFull again who act by it.
+// RoomChanged notifies the actors that depend on DiskFull.
 func (n *Node) RoomChanged() {
 	n.Checkpointer.Send(checkpointer.RoomChanged{})
 	n.Replicas.Send(replicas.RoomChanged{})
 }
 
-// starve is called on the checkpointer's turn.
+// starve records whether checkpoints fail for lack of space. It runs on the checkpointer's turn.
 func (n *Node) starve(err error) {
 	if n.starved.Swap(err != nil) == (err != nil) {
 		return

@@ -2,9 +2,8 @@ package core
 
 import "sync"
 
-// Divided are the shards led here of which replicas differ, and no majority says
-// which is right. One comparison is not enough to say so: the replica that would
-// make the majority may only be a little behind.
+// Divided tracks the shards led here whose replicas have diverged with no majority for any state.
+// It takes two consecutive comparisons, because the deciding replica may only be lagging.
 type Divided struct {
 	mu     sync.Mutex
 	shards map[uint64]division
@@ -17,7 +16,7 @@ type division struct {
 
 func (d division) certain() bool { return d.times > 1 }
 
-// Set notes what a comparison of a shard found, and tells if it is news.
+// Set records the result of a comparison and reports whether it newly confirms the divergence.
 func (d *Divided) Set(shard uint64, nodes []int32) (news bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -42,7 +41,7 @@ func (d *Divided) of(shard uint64) []int32 {
 	return nil
 }
 
-// Len returns how many there are.
+// Len returns the number of shards with confirmed divergence.
 func (d *Divided) Len() (n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

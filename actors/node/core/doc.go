@@ -1,5 +1,6 @@
-// Package core is what all parts of a node know: who it is, the metadata, its shards with their
-// actors, who leads what, and whom it reaches.
+// Package core provides the components that a node's other packages share: [Identity], the metadata
+// image ([MetaClient]), peer calls ([Network]), shard leadership and progress ([Replication]),
+// [Store], [Scheduler], [RunState] and [Actors]. [Node] builds them.
 //
-// What a node needs from outside stands in [Ports].
+// Everything that a node needs from its environment is in [Ports].
 package core

@@ -14,7 +14,7 @@ import (
 	"chronik/cluster/raft"
 )
 
-// LeaderChanged takes from Raft who leads a shard. It does not wait.
+// LeaderChanged receives a leadership change from Raft. It does not block.
 func (n *Node) LeaderChanged(info raft.LeaderInfo) {
 	if info.IsLocal() {
 		n.Logger.Info().Uint64("shard", info.ShardID).Uint64("term", info.Term).Msg("this node leads the shard")
@@ -28,8 +28,8 @@ func (n *Node) LeaderChanged(info raft.LeaderInfo) {
 	n.Membership.Send(events.RoleChanged{ShardID: MetaShard, Leads: info.IsLocal()})
 }
 
-// ReplicaRemoved takes from Raft that a replica has applied its own removal. Of data shards
-// the metadata tell the same.
+// ReplicaRemoved is called when a replica has applied its own removal. Only the metadata shard
+// needs it: the image reports removals from other shards.
 func (n *Node) ReplicaRemoved(shard, _ uint64) {
 	if shard == MetaShard {
 		n.Metadata.Send(metadata.ReplicaRemoved{})
@@ -59,8 +59,8 @@ func (n *Node) roleChanged(shard uint64, role commit.Role) {
 	n.Options.OnRole()
 }
 
-// shardChanged is called on the replica manager's turn before it starts a
-// replica and when it gives one up.
+// shardChanged is called on the replica manager's turn before it starts a replica and when it
+// removes one.
 func (n *Node) shardChanged(shard uint64, gone bool) {
 	if !gone {
 		n.Shards.Expect(shard)
@@ -71,8 +71,8 @@ func (n *Node) shardChanged(shard uint64, gone bool) {
 	n.Membership.Send(events.RoleChanged{ShardID: shard})
 }
 
-// briefController sends a controller what it must know. It takes for granted that it does not
-// lead, as the membership actor does: to say so could come after the news that it does.
+// briefController sends the current state to a controller. Like the membership actor, a controller
+// assumes that it does not lead: an explicit message could arrive after the event that it does.
 func (n *Node) briefController(ref *runtime.Ref) {
 	if image := n.Image.Load(); image != nil {
 		ref.Send(events.ImageChanged{Image: image})
@@ -83,7 +83,7 @@ func (n *Node) briefController(ref *runtime.Ref) {
 	n.tellPeers(ref)
 }
 
-// briefMembership sends a membership actor what it must know.
+// briefMembership sends the current state to a membership actor.
 func (n *Node) briefMembership(ref *runtime.Ref) {
 	n.briefMover(ref)
 	if n.metaLeader().IsLocal() {
@@ -94,7 +94,7 @@ func (n *Node) briefMembership(ref *runtime.Ref) {
 	}
 }
 
-// briefMover sends a mover what it must know.
+// briefMover sends an actor the current image and the shards that this node leads.
 func (n *Node) briefMover(ref *runtime.Ref) {
 	if image := n.Image.Load(); image != nil {
 		ref.Send(events.ImageChanged{Image: image})
@@ -104,16 +104,16 @@ func (n *Node) briefMover(ref *runtime.Ref) {
 	}
 }
 
-// NotifyController tells the controller which nodes are reached.
+// NotifyController sends the controller the set of connected nodes.
 func (n *Node) NotifyController() {
 	if ref := n.Controller.ref.Load(); ref != nil {
 		n.tellPeers(ref)
 	}
 }
 
-// TransferLeaders hands the leadership of this node's shards to others, so that
-// a stop in good order is no failover. If there is no time for all, which is an error, the
-// others elect leaders for the rest.
+// TransferLeaders moves the leadership of this node's shards to other nodes, so that a graceful
+// shutdown causes no failover. If ctx expires first, it returns an error and the remaining shards
+// elect new leaders.
 func (n *Node) TransferLeaders(ctx context.Context) error {
 	if !n.Membership.Runs() {
 		return nil

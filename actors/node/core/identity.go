@@ -14,11 +14,11 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// Self is what a node tells its cluster of itself.
+// Self is what a node registers with its cluster.
 type Self struct {
-	Name      string // in Raft's memberships; it belongs to the data directory
-	Label     string // what people have called it, if anything
-	BootEpoch uint64 // the number of its start
+	Name      string // internal name in Raft memberships; stored in the data directory
+	Label     string // configured name, if any
+	BootEpoch uint64 // increases with every start
 	Listeners []metafsm.Listener
 	Rack      string
 	MaxLevel  uint32
@@ -32,16 +32,17 @@ type Identity struct {
 	id    atomic.Int32
 }
 
-// SetMembership has the node be what its data directory says.
+// SetMembership adopts the membership recorded in the data directory.
 func (i *Identity) SetMembership(id *datadir.Identity) {
 	i.id.Store(id.NodeID)
 	i.Place.Store(id.Place())
 }
 
-// ID returns the node's broker id, which it has before it hosts anything; 0 until then.
+// ID returns the node's broker id, or 0 before it has one. It is assigned before the node hosts
+// anything.
 func (i *Identity) ID() int32 { return i.id.Load() }
 
-// ClusterID returns the id of its cluster, empty if it is in none.
+// ClusterID returns the cluster id, or "" if the node belongs to no cluster.
 func (i *Identity) ClusterID() string {
 	if place := i.Place.Load(); place != nil {
 		return place.ClusterID
@@ -49,17 +50,17 @@ func (i *Identity) ClusterID() string {
 	return ""
 }
 
-// MetaReplica returns the id of its replica of the metadata. It is in a cluster.
+// MetaReplica returns the id of the node's metadata replica. The node must belong to a cluster.
 func (i *Identity) MetaReplica() uint64 { return i.Place.Load().MetaReplica }
 
-// DisplayName returns what people call this node.
+// DisplayName is [LabelOf] for this node.
 func (i *Identity) DisplayName() string { return cmp.Or(i.Label, HostPort(i.Listeners[0])) }
 
-// People call a node by the name that they have given it, or by the address of its first
-// listener. The logical name in Raft's memberships is another thing: it belongs to the data
-// directory.
+// A node has two names. Operators see its configured name or its address. Raft memberships use the
+// internal name, which belongs to the data directory.
 
-// LabelOf returns what people call a node.
+// LabelOf returns a node's display name: its configured name, or else the address of its first
+// listener.
 func LabelOf(n *metafsm.Broker) string {
 	if n.Label == "" && len(n.Listeners) > 0 {
 		return HostPort(n.Listeners[0])
@@ -79,7 +80,7 @@ func PeerName(image *metafsm.Image, name string) string {
 // HostPort returns a listener's address.
 func HostPort(l metafsm.Listener) string { return net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))) }
 
-// RecoveryAdvice says how to go on after the loss of a majority, as the end of a sentence.
+// RecoveryAdvice explains how to recover from a permanent loss of quorum, as the end of a sentence.
 func (i *Identity) RecoveryAdvice(dataDir string) string {
 	self := fmt.Sprint(i.ID())
 	if i.Label != "" {
@@ -89,7 +90,7 @@ func (i *Identity) RecoveryAdvice(dataDir string) string {
 		self, recoverCommand(dataDir))
 }
 
-// recoverCommand returns the command line as a shell takes it.
+// recoverCommand returns the recovery command, quoted for a shell.
 func recoverCommand(dir string) string {
 	if abs, err := filepath.Abs(dir); err == nil {
 		dir = abs

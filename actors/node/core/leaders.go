@@ -11,7 +11,7 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// methodTransfer asks a shard's leader to hand over.
+// methodTransfer asks a shard's leader to transfer leadership.
 const methodTransfer = "cluster.transfer"
 
 type transferRequest struct {
@@ -47,7 +47,7 @@ func (n *Replication) LeaderOf(shardID uint64) (*metafsm.Broker, error) {
 				return broker, nil
 			}
 		}
-		// It may be cut off from a leader that others reach.
+		// The local replica may be cut off from a leader that other nodes reach.
 		if l, ok := n.Leaders.Known(n.ID(), shardID, leader.Term); ok && image.Broker(l.NodeID) != nil {
 			return image.Broker(l.NodeID), nil
 		}
@@ -59,7 +59,7 @@ func (n *Replication) LeaderOf(shardID uint64) (*metafsm.Broker, error) {
 	return nil, fmt.Errorf("shard %d has no known leader", shardID)
 }
 
-// Transfer has a replica lead its shard, wherever that is led.
+// Transfer moves a shard's leadership to a replica, whichever node leads it now.
 func (n *Replication) Transfer(ctx context.Context, shardID, replicaID uint64) error {
 	leader, err := n.LeaderOf(shardID)
 	if err != nil {
@@ -74,7 +74,7 @@ func (n *Replication) Transfer(ctx context.Context, shardID, replicaID uint64) e
 	return n.Call(ctx, leader.Name, methodTransfer, &transferRequest{Shard: shardID, Replica: replicaID}, nil)
 }
 
-// fitToLead refuses a replica that cannot serve all of its shard.
+// fitToLead rejects a replica that cannot serve all of its shard.
 func (n *Replication) fitToLead(shardID, replicaID uint64) error {
 	s := n.Image.Load().Shard(shardID)
 	if s == nil {
@@ -88,7 +88,7 @@ func (n *Replication) fitToLead(shardID, replicaID uint64) error {
 	return nil
 }
 
-// answerTransfer hands a shard over that this node leads.
+// answerTransfer transfers the leadership of a shard that this node leads.
 func (n *Replication) answerTransfer(ctx context.Context, _ string, req *transferRequest) (struct{}, error) {
 	if leader, err := n.LeaderOf(req.Shard); err != nil || leader.ID != n.ID() {
 		return struct{}{}, errors.Join(err, fmt.Errorf("%s does not lead shard %d", n.Image.Load().NodeName(n.ID()), req.Shard))
@@ -109,9 +109,9 @@ func (n *Replication) ControllerID() int32 {
 	return leader.ID
 }
 
-// Leaderless returns the local shards without a ready leader: those that elect one, and
-// those that have lost their majority, which is no reason to keep clients from the rest. One
-// whose replica here is being filled is served by others.
+// Leaderless returns the local shards without a ready leader, split into those that are electing
+// one and those that have lost their quorum. The latter must not keep clients from the other
+// shards. Shards in which the local replica is a non-voter are omitted: other nodes serve them.
 func (n *Replication) Leaderless() (electing, lost []uint64) {
 	image := n.Image.Load()
 	for _, id := range n.Shards.NotReady() {
@@ -129,9 +129,8 @@ func (n *Replication) Leaderless() (electing, lost []uint64) {
 	return electing, lost
 }
 
-// HasMajority tells if most of a shard's voters are on nodes that are not away, and still have
-// their replicas. Whose votes count the local replica knows better than the metadata, which
-// follow it.
+// HasMajority reports whether a majority of a shard's voters are on unfenced nodes and still have
+// their replicas. It prefers the local replica's list of voters, because the metadata lags Raft.
 func (n *Replication) HasMajority(image *metafsm.Image, s *metafsm.Shard) bool {
 	voters := n.Raft.Voters(s.ID)
 	if len(voters) == 0 {
@@ -151,7 +150,7 @@ func (n *Replication) HasMajority(image *metafsm.Image, s *metafsm.Shard) bool {
 	return live > len(voters)/2
 }
 
-// IsOffline tells if a node's replica of a shard cannot serve all of it.
+// IsOffline reports whether a node's replica of a shard is partly or wholly offline.
 func (n *Replication) IsOffline(shard uint64, node int32) bool {
 	return len(n.Leaders.OfflineOn(node, shard)) > 0
 }

@@ -22,22 +22,21 @@ func (n *Network) SetLinked(peer string, up bool) {
 	}
 }
 
-// IsLinked tells if a peer is reached.
+// IsLinked reports whether a peer is connected.
 func (n *Network) IsLinked(peer string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.up[peer]
 }
 
-// Linked returns the peers that are reached, in order.
+// Linked returns the connected peers, sorted.
 func (n *Network) Linked() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(n.up)), func(peer string) bool { return !n.up[peer] })
 }
 
-// Unreached returns the nodes to which this one has no link, but for those that have yet to
-// start for the first time.
+// Unreached returns the nodes that are not connected, except those that have never started.
 func (n *Node) Unreached() (out []*metafsm.Broker) {
 	for _, b := range n.Image.Load().Brokers() {
 		if b.ID != n.ID() && b.BootEpoch != 0 && !n.IsLinked(b.Name) {
@@ -47,8 +46,8 @@ func (n *Node) Unreached() (out []*metafsm.Broker) {
 	return out
 }
 
-// tellPeers sends a controller which processes are reached: links know that
-// somebody answers, gossip knows who it is. It ignores what it knows.
+// tellPeers sends a controller the state of each link, with the peer's boot epoch from gossip. The
+// controller ignores duplicates.
 func (n *Node) tellPeers(ref *runtime.Ref) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -60,20 +59,19 @@ func (n *Node) tellPeers(ref *runtime.Ref) {
 	ref.Send(controller.PeerChanged{Name: n.Name, BootEpoch: n.BootEpoch, Up: true})
 }
 
-// Heard takes a peer's heartbeat.
+// Heard processes a peer's heartbeat.
 func (n *Node) Heard(peer string, payload []byte) {
 	if _, err := n.Leaders.Heard(payload, n.Work.Now()); err != nil {
 		n.Logger.Warn().Err(err).Str("peer", peer).Str("node_name", PeerName(n.Image.Load(), peer)).Msg("invalid heartbeat ignored")
 	}
 }
 
-// settlingWindow is how long after the loss of its leader a shard is expected to
-// have a new one soon. A shard without a majority must not slow down answers
-// for ever.
+// settlingWindow is how long a new leader is expected after a shard loses one. It keeps a shard
+// without a quorum from delaying responses indefinitely.
 const settlingWindow = 1500 * time.Millisecond
 
-// Settling tells if a shard has lost its leader a moment ago: the replica here follows
-// nobody, or a node that the link has lost.
+// Settling reports whether a shard has just lost its leader: the local replica has no leader, or
+// the link to the leader was lost.
 func (n *Node) Settling(shardID uint64, leader int32) bool {
 	if !n.Shards.IsReady(shardID) {
 		if at, lost := n.Shards.LostSince(shardID); lost && n.System.Elapsed()-at < settlingWindow {

@@ -22,28 +22,27 @@ type MetaClient struct {
 	ready  *atomic.Bool
 }
 
-// Client returns what proposes metadata commands.
+// Client returns the client that proposes metadata commands.
 func (m *MetaClient) Client() *metadata.Client { return m.client }
 
-// Propose has the metadata changed and returns what became of it; a refusal is an error.
+// Propose proposes a metadata command and returns its result. A rejection is an error.
 func (m *MetaClient) Propose(ctx context.Context, cmd metafsm.Command) (metafsm.Result, error) {
 	res, err := m.client.Propose(ctx, cmd)
-	if err == nil && res.Code != 0 && !res.Stale { // if it is stale, the caller looks at the new image
+	if err == nil && res.Code != 0 && !res.Stale { // after a stale result the caller rereads the image
 		err = errors.New(res.Message)
 	}
 	return res, err
 }
 
 const (
-	// askTimeout bounds a question that is asked again.
+	// askTimeout bounds one attempt to confirm the metadata.
 	askTimeout = time.Second
-	// confirmPause is the time between two attempts to confirm the metadata: without a
-	// leader each one ends at once.
+	// confirmPause is the time between attempts. Without a leader, each one fails immediately.
 	confirmPause = 50 * time.Millisecond
 )
 
-// Confirm returns once the node has all of the metadata that were committed before. It waits
-// for a leader as long as ctx allows.
+// Confirm returns once the local image includes everything committed before the call. It waits for
+// a leader until ctx is done.
 func (m *MetaClient) Confirm(ctx context.Context) error {
 	for {
 		once, cancel := m.sched.Work.Within(ctx, askTimeout)
@@ -58,12 +57,12 @@ func (m *MetaClient) Confirm(ctx context.Context) error {
 	}
 }
 
-// confirmTimeout is how long a change waits for a leader of the metadata.
+// confirmTimeout is how long a change waits for a metadata leader.
 const confirmTimeout = 3 * time.Second
 
-// PresentImage returns the metadata with all that was changed at other nodes before
-// the call: a change that is judged by older ones may be refused for what is no more, or
-// called done. It fails if nobody leads the metadata for confirmTimeout.
+// PresentImage returns an image that includes everything committed before the call. With an older
+// one, a change could be wrongly rejected or reported as done. It fails if the metadata shard has
+// no leader for confirmTimeout.
 func (m *MetaClient) PresentImage(ctx context.Context) (*metafsm.Image, error) {
 	ctx, cancel := m.sched.Work.Within(ctx, confirmTimeout)
 	defer cancel()
@@ -73,7 +72,7 @@ func (m *MetaClient) PresentImage(ctx context.Context) (*metafsm.Image, error) {
 	return m.Image.Load(), nil
 }
 
-// ErrNotMember is answered by a node that is in no cluster yet.
+// ErrNotMember is returned by a node that has not joined a cluster yet.
 var ErrNotMember = errors.New("the node is starting and has not joined a cluster yet")
 
 // Served returns the metadata of a node that is ready, or [ErrNotMember].
@@ -84,7 +83,7 @@ func (m *MetaClient) Served() (*metafsm.Image, error) {
 	return nil, ErrNotMember
 }
 
-// PartitionName returns what people call a partition.
+// PartitionName returns TOPIC-INDEX for a partition id.
 func (m *MetaClient) PartitionName(id uint64) string {
 	if image := m.Image.Load(); image != nil {
 		if t, p, ok := image.Partition(id); ok {

@@ -29,7 +29,7 @@ type pullResponse struct {
 
 type sealResponse struct{ replica.Moved }
 
-// source is the old shard of a move, wherever it is.
+// source reads the source shard of a move, locally or from a peer.
 type source struct{ n *Node }
 
 // Pull implements mover.Source. It reads a follower on this node as long as that has more, which
@@ -79,7 +79,7 @@ func (s source) Seal(ctx context.Context, m *metafsm.Move) (replica.Moved, error
 	return resp.Moved, err
 }
 
-// pull returns records of a partition from the replica on this node.
+// pull returns records of a partition from the local replica.
 func (n *Node) pull(req *pullRequest) (*pullResponse, error) {
 	c, leads, err := n.Moving.Pull(req.Shard, req.Partition, req.From, req.MaxBytes)
 	if err != nil {

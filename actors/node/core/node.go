@@ -59,7 +59,7 @@ func New(ports Ports, self Self, opts *Options) *Node {
 	return n
 }
 
-// Open opens the data directory, by which the node knows who it is and what time it is.
+// Open opens the data directory and loads the node's identity and wall clock from it.
 func (n *Node) Open(dir datadir.Options) (err error) {
 	dir.Random, dir.Now, dir.Logger = n.ports.Random, n.ports.Machine.Now(), n.Logger
 	if n.Dir, err = datadir.Open(dir); err != nil {
@@ -75,10 +75,10 @@ func (n *Node) Open(dir datadir.Options) (err error) {
 // Placement returns how shards and partitions are placed.
 func (n *Node) Placement() placement.Params { return n.Options.Placement }
 
-// IDs lists shards or nodes for people.
+// IDs formats shard or node ids for messages.
 func IDs[T int32 | uint64](list []T) string { return strings.Trim(fmt.Sprint(list), "[]") }
 
-// Cease begins a stop: the node is not ready any more, and its jobs end.
+// Cease begins the shutdown: it clears Ready and cancels the background jobs.
 func (n *Node) Cease() {
 	n.Ready.Store(false)
 	n.cancel()

@@ -18,8 +18,7 @@ import (
 	"chronik/wal/partlog"
 )
 
-// Options are how a node does its work: settings for its actors, which the node connects with
-// each other.
+// Options configure the node's actors. The node fills in the fields that connect them.
 type Options struct {
 	Placement    placement.Params
 	Checkpointer checkpointer.Options
@@ -32,33 +31,32 @@ type Options struct {
 	Queue        commit.Options // of all shards
 	Coordinators coordinators.Options
 
-	// ProducerBytes is the memory for what all shards know of idempotent producers.
+	// ProducerBytes is the memory that all shards share for idempotent producer state.
 	ProducerBytes int64
-	// TrustClockAfter is daytime.Options.TrustAfter.
+	// TrustClockAfter is wallclock.Options.TrustAfter.
 	TrustClockAfter time.Duration
 
-	// Meta is for the replica of the metadata, Data for one of another shard.
+	// Meta configures the metadata replica, and Data the replica of any other shard.
 	Meta replica.MetaOptions
 	Data func(shard, replica uint64) replica.DataOptions
 
 	Hooks
 }
 
-// Hooks lead to the other parts of the node.
+// Hooks call into the node's other components.
 type Hooks struct {
-	// MayBegin tells if a replica may be started, and waits until that is known. A fresh one has
-	// no log yet.
+	// MayBegin reports whether a replica may be started, and blocks until that is known. A fresh
+	// replica has no log yet.
 	MayBegin func(id raft.Stored, fresh bool) (bool, error)
-	// EndsFor tells if the node ends, to start anew, for what was wrong with the files of a
-	// replica that could not be started. It is no failure then.
+	// EndsFor reports whether the node exits to rejoin because of err, the error from loading a
+	// replica. That is not a storage failure.
 	EndsFor func(id raft.Stored, err error) bool
-	// Remove ends a replica that the cluster has taken out of its shard, and removes its data,
-	// now or later.
+	// Remove stops a replica that was removed from its shard and deletes its data, now or later.
 	Remove func(id raft.Stored)
-	// OnDamage is told of a partition whose files are damaged. It must not wait.
+	// OnDamage is called for a partition with corrupt files. It must not block.
 	OnDamage func(partition uint64, damage *partlog.CorruptionError)
-	// OnImage is told of new metadata, after Node.Image has them. It must not wait.
+	// OnImage is called after a new image is stored. It must not block.
 	OnImage func(before, image *metafsm.Image)
-	// OnRole is told that the role of a shard here has changed. It must not wait.
+	// OnRole is called when the local role in a shard changes. It must not block.
 	OnRole func()
 }

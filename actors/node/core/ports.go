@@ -17,40 +17,40 @@ import (
 	"chronik/wal"
 )
 
-// Ports are what a node needs from outside, beside the file system of its data directory.
+// Ports are a node's dependencies on its environment, apart from the file system.
 type Ports struct {
-	Work  runtime.Work // what runs beside its actors
+	Work  runtime.Work // runs background jobs
 	Peers Peers
-	// Machine is the machine's clock. Boot returns which start of the machine this is, and how long
-	// ago that was.
+	// Machine is the system clock. Boot returns an identifier of the machine's current boot and the
+	// time since then.
 	Machine runtime.Clock
 	Boot    func() (name string, ago time.Duration)
-	// Random fills what ids are made of.
+	// Random fills a buffer with random bytes for ids.
 	Random  func([]byte)
 	Logger  zerolog.Logger
 	Metrics prometheus.Registerer
-	// Ended is told, once, why the node cannot go on. It must not wait.
+	// Ended is called once with the reason why the node must exit. It must not block.
 	Ended func(error)
 
-	// System has its actors, with their timers. They go by [Node.Clock].
+	// System runs the actors and their timers, on [Actors.Clock].
 	System *runtime.System
 }
 
-// Peers are the other nodes: gossip, by which they find each other, and the links to them.
+// Peers is the port to other nodes: gossip for discovery, and links for calls.
 type Peers interface {
-	// View returns who is in the cluster.
+	// View returns the current gossip view.
 	View() *discovery.View
-	// Stranger returns the other cluster that a node is in, empty if that is not known.
+	// Stranger returns the id of the other cluster that a node belongs to, or "" if none is known.
 	Stranger(name string) string
-	// Announce tells the others which cluster the node is in, and its broker id if it has one.
+	// Announce publishes the node's cluster id, and its broker id if it has one.
 	Announce(clusterID string, nodeID int32)
-	// SetHealth tells them if it starts, serves or stops.
+	// SetHealth publishes whether the node is starting, ready or stopping.
 	SetHealth(gossip.Health)
-	// Forget has a node that was removed be looked for no more.
+	// Forget stops looking for a removed node.
 	Forget(name string)
-	// Call has another node answer a call, see [Node.Answer].
+	// Call calls a peer method; see [Network.Answer].
 	Call(ctx context.Context, peer, method string, req []byte) ([]byte, error)
-	// CallBulk is Call for large answers.
+	// CallBulk is Call for large responses.
 	CallBulk(ctx context.Context, peer, method string, req []byte) ([]byte, error)
 }
 

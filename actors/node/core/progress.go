@@ -13,20 +13,20 @@ import (
 	"chronik/cluster/raft"
 )
 
-// methodProgress asks how far replicas follow, for all shards that the other node leads.
+// methodProgress requests the replication progress of all shards that a peer leads.
 const methodProgress = "cluster.progress"
 
 type progressResponse struct {
 	Shards []progress.Shard `msgpack:"shards"`
-	// Moves are those that go to these shards.
+	// Moves are the partition moves into these shards.
 	Moves []mover.Status `msgpack:"moves"`
-	// Fills are the snapshots that the node sends.
+	// Fills are the snapshots that the node is sending.
 	Fills []raft.SnapshotProgress `msgpack:"fills"`
-	// DiskFull tells that the node's disk is full, or nearly so.
+	// DiskFull is set if the node's disk is full or nearly full.
 	DiskFull bool `msgpack:"disk_full"`
 }
 
-// Progress returns how far the replicas of a shard follow, if it is led here.
+// Progress returns a shard's replication progress, if this node leads it.
 func (n *Replication) Progress(shardID uint64) (progress.Shard, bool) {
 	s := n.Image.Load().Shard(shardID)
 	if s == nil {
@@ -46,7 +46,7 @@ func (n *Replication) Progress(shardID uint64) (progress.Shard, bool) {
 	return out, true
 }
 
-// Ask is Progress for any shard: its leader is asked.
+// Ask is like Progress, but asks the leader if that is another node.
 func (n *Replication) Ask(ctx context.Context, shardID uint64) (progress.Shard, error) {
 	if s, ok := n.Progress(shardID); ok {
 		return s, nil
@@ -73,8 +73,8 @@ func (n *Replication) askProgress(ctx context.Context, peer string) (resp progre
 	return resp, err
 }
 
-// ownProgress returns how far the replicas of all shards follow that this node
-// leads, how far the moves to them are, and the snapshots that it sends.
+// ownProgress returns the progress of the shards that this node leads, of the moves into them, and
+// of the snapshots that it is sending.
 func (n *Replication) ownProgress() (resp progressResponse) {
 	image := n.Image.Load()
 	resp.DiskFull = n.DiskFull()
@@ -94,7 +94,7 @@ func (n *Replication) ownProgress() (resp progressResponse) {
 	return resp
 }
 
-// Known is what only the nodes that lead shards know.
+// Known is the replication progress reported by the shard leaders.
 type Known struct {
 	Shards map[uint64]progress.Shard // by shard
 	Moves  map[uint64]mover.Status   // by the partition's new id
@@ -102,7 +102,7 @@ type Known struct {
 	Full   []int32 // nodes whose disk is full
 }
 
-// add takes over an answer. If two nodes claim a shard, the later term is right.
+// add merges a response. If two nodes claim a shard, the later term wins.
 func (k *Known) add(node int32, resp progressResponse) {
 	if resp.DiskFull {
 		k.Full = append(k.Full, node)
@@ -120,9 +120,9 @@ func (k *Known) add(node int32, resp progressResponse) {
 	}
 }
 
-// Without says what the cluster would lack without a node, empty if nothing: of each of
-// its shards most of the other voters must hold everything. refused means that it cannot
-// come to that.
+// Without checks whether the cluster has all data without a node: in each of the node's shards, a
+// majority of the other voters must be in sync. waiting says what is still missing, and refused why
+// the condition can never be met. Both are empty if it is met.
 func (k *Known) Without(image *metafsm.Image, node int32) (waiting, refused string) {
 	for _, s := range image.Shards() {
 		own, member := s.Replica(node)
@@ -144,7 +144,7 @@ func (k *Known) Without(image *metafsm.Image, node int32) (waiting, refused stri
 		case others == 0 && s.NumPartitions() > 0:
 			return "", fmt.Sprintf("%s had the only replica of shard %d, with %s; restore the missing files, or delete the topics and restart the node",
 				image.NodeName(node), s.ID, doctor.Partitions(s.NumPartitions()))
-		case others == 0: // with nothing in it
+		case others == 0: // the shard is empty
 		case whole <= others/2 && waiting == "":
 			waiting = fmt.Sprintf("shard %d: only %d of the %d other voters are in sync", s.ID, whole, others)
 		}
@@ -152,13 +152,13 @@ func (k *Known) Without(image *metafsm.Image, node int32) (waiting, refused stri
 	return waiting, ""
 }
 
-// GatherProgress asks all live nodes about the shards that they lead. The notes name who did
-// not tell.
+// GatherProgress asks all live nodes about the shards that they lead. notes names the nodes that
+// did not respond.
 func (n *Replication) GatherProgress(ctx context.Context, image *metafsm.Image) (known Known, notes []string) {
 	notes = []string{}
 	known = Known{make(map[uint64]progress.Shard), make(map[uint64]mover.Status), make(map[raft.Stored]raft.SnapshotProgress), nil}
 	known.add(n.ID(), n.ownProgress())
-	var mu sync.Mutex // guards both while the others are asked
+	var mu sync.Mutex // guards known and notes
 	ctx, cancel := n.Work.Within(ctx, AnswerTimeout)
 	defer cancel()
 	brokers := image.Brokers()

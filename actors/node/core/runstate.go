@@ -12,8 +12,8 @@ import (
 	"chronik/cluster/replica"
 )
 
-// ErrRemoved ends a node that was removed from the cluster. It can be stopped as usual and
-// must not be started again.
+// ErrRemoved is the exit reason of a node that was removed from the cluster. The node can be shut
+// down as usual and must not be restarted.
 var ErrRemoved = errors.New("this node was removed from the cluster; to add it again, start it with an empty data directory")
 
 // RunState records whether the node is starting, ready or exiting, and why.
@@ -30,10 +30,10 @@ type RunState struct {
 	once, halt sync.Once
 }
 
-// SetStatus notes what the start waits for.
+// SetStatus records what startup is waiting for.
 func (r *RunState) SetStatus(s string) { r.status.Store(&s) }
 
-// Status returns what the node waits for, in a sentence; empty if for nothing.
+// Status returns what startup is waiting for, or "".
 func (r *RunState) Status() string {
 	if s := r.status.Load(); s != nil {
 		return *s
@@ -41,9 +41,9 @@ func (r *RunState) Status() string {
 	return ""
 }
 
-// Fatal ends the node's service: storage cannot be trusted any more. Nothing is
-// acknowledged after it. While the node stops, the metadata may still bring it shards and
-// partitions, for which there are no actors any more: that is no failure.
+// Fatal makes the node exit because its storage can no longer be trusted. Nothing is acknowledged
+// afterwards. It ignores [runtime.ErrShutdown]: during shutdown the metadata may still assign
+// shards and partitions for which no actor can be spawned.
 func (r *RunState) Fatal(err error) {
 	if _, halts := errors.AsType[*replica.HaltError](err); halts {
 		defer r.halt.Do(func() { close(r.halted) })
@@ -61,18 +61,18 @@ func (r *RunState) Fatal(err error) {
 	})
 }
 
-// Failed tells if its storage has failed.
+// Failed reports whether the node's storage has failed.
 func (r *RunState) Failed() bool { return r.failed.Load() }
 
-// Halted is closed when a failure has halted Raft: who waits for that waits for ever.
+// Halted is closed when a failure has halted Raft. Calls into Raft then block indefinitely.
 func (r *RunState) Halted() <-chan struct{} { return r.halted }
 
-// End ends the node for a reason that is not its storage.
+// End makes the node exit for a reason other than a storage failure.
 func (r *RunState) End(err error) {
 	r.EndAfter(err, func() { r.Logger.Error().Err(err).Msg("this node cannot continue and exits") })
 }
 
-// EndAfter ends the node once something is done, unless it has ended already.
+// EndAfter calls last and makes the node exit, unless it is already exiting.
 func (r *RunState) EndAfter(err error, last func()) {
 	r.once.Do(func() {
 		r.Ready.Store(false)

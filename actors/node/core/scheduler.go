@@ -18,7 +18,7 @@ type Scheduler struct {
 	jobs   sync.WaitGroup
 }
 
-// Go runs a job that ends with [Node.Living].
+// Go runs a job that must return once Living is canceled.
 func (s *Scheduler) Go(name string, job func()) {
 	s.jobs.Add(1)
 	s.Work.Go(name, func() {
@@ -27,15 +27,15 @@ func (s *Scheduler) Go(name string, job func()) {
 	})
 }
 
-// AwaitJobs returns when they have.
+// AwaitJobs waits for the jobs started by Go.
 func (s *Scheduler) AwaitJobs() { s.jobs.Wait() }
 
-// Jobs returns what runs jobs of a name beside the actors.
+// Jobs returns a function that runs background jobs under the given name.
 func (s *Scheduler) Jobs(name string) func(job func()) {
 	return func(job func()) { s.Work.Go(name, job) }
 }
 
-// Each calls do for 0 to count-1, at the same time, and returns after all.
+// Each calls do concurrently for 0 to count-1 and waits for all calls.
 func (s *Scheduler) Each(name string, count int, do func(i int)) {
 	var left atomic.Int64
 	left.Store(int64(count))
@@ -49,29 +49,29 @@ func (s *Scheduler) Each(name string, count int, do func(i int)) {
 		})
 	}
 	if count > 0 {
-		_ = s.Work.Await(context.Background(), done) // it never ends
+		_ = s.Work.Await(context.Background(), done) // the context is never canceled
 	}
 }
 
-// Pause waits for a time, or returns the error of ctx if that ends before.
+// Pause sleeps for d, or returns ctx's error if ctx is done first.
 func (s *Scheduler) Pause(ctx context.Context, d time.Duration) error {
 	until, cancel := s.Work.Within(ctx, d)
 	defer cancel()
-	_ = s.Work.Await(until, nil) // it ends with the time
+	_ = s.Work.Await(until, nil) // returns at the timeout
 	return ctx.Err()
 }
 
-// Wait waits for a signal, but no longer than a time, and tells if it came.
+// Wait waits up to d for signal and reports whether it came.
 func (s *Scheduler) Wait(ctx context.Context, signal <-chan struct{}, d time.Duration) bool {
 	until, cancel := s.Work.Within(ctx, d)
 	defer cancel()
 	return s.Work.Await(until, signal) == nil
 }
 
-// Since returns how long ago a moment of [runtime.Work.Now] was.
+// Since returns the time elapsed since a value of [runtime.Work.Now].
 func (s *Scheduler) Since(then time.Time) time.Duration { return s.Work.Now().Sub(then) }
 
-// awaited is work whose jobs are those of [Node.Go].
+// awaited is a [runtime.Work] whose jobs [Scheduler.AwaitJobs] waits for.
 type awaited struct {
 	runtime.Work
 	n *Node

@@ -14,16 +14,16 @@ import (
 	"chronik/cluster/shardfsm"
 )
 
-// Shards are the shards that the node has replicas of, and which of them serve.
+// Shards holds the node's shard replicas and records which of them are ready.
 type Shards struct {
 	mu       sync.Mutex // guards the rest
 	ready    map[uint64]bool
-	lost     map[uint64]time.Duration // when a shard stopped to be ready, see System.Elapsed
+	lost     map[uint64]time.Duration // when a shard stopped being ready, by System.Elapsed
 	replicas map[uint64]checkpointer.Shard
-	queues   map[uint64]mover.Hosted // without their data
+	queues   map[uint64]mover.Hosted // Data is not set
 }
 
-// SetQueue is called on the replica manager's turn.
+// SetQueue records a shard's commit queue. It is called on the replica manager's turn.
 func (s *Shards) SetQueue(id uint64, ref *runtime.Ref, role *commit.RoleCell) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -69,7 +69,7 @@ func (s *Shards) Get(id uint64) (checkpointer.Shard, bool) {
 	return r, ok
 }
 
-// Remove forgets a replica that is no member of its shard any more.
+// Remove forgets a replica that was removed from its shard.
 func (s *Shards) Remove(id uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -79,8 +79,8 @@ func (s *Shards) Remove(id uint64) {
 	delete(s.lost, id)
 }
 
-// IdleLimit tells before when a local shard's silent producers may be forgotten, see
-// [retention.Options]. All shards here share the memory, in bytes, for producers.
+// IdleLimit returns the time before which a local shard's idle producers may expire; see
+// [retention.Options]. memory is the producer state budget in bytes, shared by all local shards.
 func (s *Shards) IdleLimit(id uint64, beforeMs, latestMs, memory int64) (int64, bool) {
 	h, ok := s.Hosted(id)
 	if !ok {
@@ -112,7 +112,7 @@ func (s *Shards) Replica(id uint64) *replica.Data {
 	return data
 }
 
-// Expect makes a shard one that must be ready.
+// Expect registers a shard that must become ready.
 func (s *Shards) Expect(id uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -124,7 +124,7 @@ func (s *Shards) Expect(id uint64) {
 	}
 }
 
-// Set notes if an expected shard is ready.
+// Set records whether an expected shard is ready.
 func (s *Shards) Set(id uint64, ready bool, now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,7 +141,8 @@ func (s *Shards) Set(id uint64, ready bool, now time.Duration) {
 	}
 }
 
-// LostSince returns when a shard stopped to be ready, by System.Elapsed; false if it never did.
+// LostSince returns when a shard last stopped being ready, by System.Elapsed; false if it never
+// did.
 func (s *Shards) LostSince(id uint64) (time.Duration, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,7 +150,7 @@ func (s *Shards) LostSince(id uint64) (time.Duration, bool) {
 	return at, ok
 }
 
-// NotReady returns the ids of the expected shards that are not.
+// NotReady returns the expected shards that are not ready, sorted.
 func (s *Shards) NotReady() []uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -163,7 +164,7 @@ func (s *Shards) NotReady() []uint64 {
 	return out
 }
 
-// IsReady tells if an expected shard is ready.
+// IsReady reports whether an expected shard is ready.
 func (s *Shards) IsReady(id uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// methodSizes asks how many bytes partitions have, for all shards that the other node leads.
+// methodSizes requests the partition sizes of all shards that a peer leads.
 const methodSizes = "cluster.sizes"
 
 // sizesResponse holds bytes by partition id, or damagedSize, for all shards that a node
@@ -17,7 +17,7 @@ type sizesResponse struct {
 	Sizes map[uint64]int64 `msgpack:"sizes"`
 }
 
-// damagedSize stands for the bytes of a partition whose files are damaged.
+// damagedSize is reported as the size of a partition with corrupt files.
 const damagedSize = -1
 
 // ownSizes returns the bytes of all partitions whose shards this node leads.
@@ -43,9 +43,9 @@ func (n *Replication) ownSizes() map[uint64]int64 {
 	return sizes
 }
 
-// Sizes returns the bytes of the image's partitions, but for damaged ones. The error says
-// which node did not tell, or which shard nobody told about: its leadership moves. What is
-// planned without it would be wrong, and nothing to do would seem left.
+// Sizes returns the size in bytes of each partition in image, except corrupt ones. It fails if a
+// node does not respond or a shard goes unreported because its leadership is moving: a plan based
+// on partial sizes would be wrong and could look complete.
 func (n *Replication) Sizes(ctx context.Context, image *metafsm.Image) (map[uint64]int64, error) {
 	all := n.ownSizes()
 	for _, broker := range image.Brokers() {

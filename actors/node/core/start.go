@@ -14,14 +14,15 @@ import (
 	"chronik/cluster/replica"
 )
 
-// Start starts the replica of the metadata and the actors that it needs. The node has its place.
+// Start starts the metadata replica and the actors that it needs. The node must belong to a
+// cluster.
 func (n *Node) Start() error {
 	opts := n.Options
 	n.Moving = mover.NewShards(mover.Local{Image: n.Image.Load, Shard: n.Shards.Hosted, Await: n.Work.Await})
 	c := opts.Checkpointer
 	c.Shards, c.Shard, c.Compact, c.Fatal, c.Go = n.Shards.IDs, n.Shards.Get, n.Raft.Compact, n.Fatal, n.Jobs("checkpoint")
 	c.Full, c.Starved, c.Reserve, c.Metrics = n.DiskFull, n.starve, &n.Dir.Reserve, checkpointer.NewMetrics(n.Metrics)
-	// Changes of the disk's room went unheard until now.
+	// The checkpointer has missed earlier changes of free disk space.
 	roomMayHaveChanged := func(ref *runtime.Ref) { ref.Send(checkpointer.RoomChanged{}) }
 	if err := n.Spawn(&n.Checkpointer, "checkpointer", func() runtime.Actor { return checkpointer.New(c) }, roomMayHaveChanged); err != nil {
 		return err
@@ -43,8 +44,8 @@ func (n *Node) Start() error {
 	return n.startMeta(n.Place.Load())
 }
 
-// startMeta starts the replica of the metadata: a founder's with the others, any other as one
-// that joined.
+// startMeta starts the metadata replica: with the initial membership on a founding node, and as a
+// joining non-voter otherwise.
 func (n *Node) startMeta(place *formation.Membership) error {
 	o := n.Options.Meta
 	o.ShardID, o.ReplicaID = MetaShard, place.MetaReplica
@@ -71,7 +72,7 @@ func (n *Node) startMeta(place *formation.Membership) error {
 	}, func() raft.StateMachine { return meta })
 }
 
-// metaLeader returns who leads the metadata as the replica here knows.
+// metaLeader returns the metadata leader known to the local replica.
 func (n *Node) metaLeader() raft.LeaderInfo {
 	return n.Raft.Leader(MetaShard, n.MetaReplica())
 }

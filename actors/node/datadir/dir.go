@@ -16,21 +16,21 @@ import (
 	"chronik/wal/vfs"
 )
 
-// ErrInUse tells that another process runs on the data directory.
+// ErrInUse means that another process has locked the data directory.
 var ErrInUse = errors.New("data directory is in use by another process")
 
 // Names in a data directory.
 const (
-	// IdentityFile is there once a node was started on it.
+	// IdentityFile is created by the node's first start.
 	IdentityFile = "node.json"
-	// SecureDir is for the owner of the node, who can keep its keys and certificates there. It
-	// may be there before the first start.
+	// SecureDir holds the keys and certificates of the node's owner. It may exist before the first
+	// start.
 	SecureDir = "secure"
 	// AuditDir holds the audit log. It may be there before the first start.
 	AuditDir = "audit"
-	// LogDir has the write-ahead log.
+	// LogDir holds the write-ahead log.
 	LogDir = "wal"
-	// RaftDir has what Raft keeps beside it.
+	// RaftDir holds Raft's other files.
 	RaftDir = "raft"
 
 	replicasDir = "replicas"
@@ -40,25 +40,24 @@ const (
 // MetaShard is the id of the metadata shard, the same in every cluster.
 const MetaShard = 1
 
-// Options say which directory to open.
+// Options configure [Open].
 type Options struct {
 	FS   vfs.FS
 	Path string
-	// ReserveBytes is the room that is held for a full disk, see [Reserve]. Default 16 MiB.
+	// ReserveBytes is the size of the [Reserve]. Default 16 MiB.
 	ReserveBytes int64
-	// Random fills what names are made of.
+	// Random fills a buffer with random bytes for names.
 	Random func([]byte)
-	// Now is what the machine's clock shows.
+	// Now is the system time.
 	Now    time.Time
 	Logger zerolog.Logger
 }
 
-// Dir is the data directory of a node that runs.
+// Dir is the data directory of a running node.
 type Dir struct {
 	Options
 	Reserve Reserve
-	// LastBoot is the boot epoch of the start before this one, the highest number if that is
-	// not known.
+	// LastBoot is the boot epoch of the previous start, or the maximum value if it is unknown.
 	LastBoot uint64
 
 	lock io.Closer
@@ -66,7 +65,7 @@ type Dir struct {
 	id   Identity
 }
 
-// Open locks a data directory, which it makes if need be, and counts this start.
+// Open creates the data directory if needed, locks it and assigns this start a boot epoch.
 func Open(opts Options) (*Dir, error) {
 	if err := vfs.MkdirAllDurable(opts.FS, opts.Path); err != nil {
 		return nil, &Error{opts.Path, err}
@@ -90,17 +89,17 @@ func Open(opts Options) (*Dir, error) {
 	return d, nil
 }
 
-// Close lets another process have it.
+// Close releases the lock.
 func (d *Dir) Close() { d.lock.Close() }
 
-// Join returns the path of something in it.
+// Join returns a path inside the directory.
 func (d *Dir) Join(names ...string) string { return filepath.Join(d.Path, filepath.Join(names...)) }
 
-// InUse returns [ErrInUse] in a sentence if a process runs on a directory, else nil.
+// InUse returns an error wrapping [ErrInUse] if a process has locked dir, and nil otherwise.
 func InUse(fsys vfs.FS, dir string) error {
 	path := filepath.Join(dir, lockFile)
 	if _, err := fsys.Stat(path); err != nil {
-		return nil //nolint:nilerr // nobody ever did
+		return nil // it was never locked
 	}
 	lock, err := fsys.Lock(path)
 	if errors.Is(err, vfs.ErrLocked) {
@@ -112,7 +111,7 @@ func InUse(fsys vfs.FS, dir string) error {
 	return nil
 }
 
-// Check tells if a data directory could be made or written to. Nothing stays behind.
+// Check verifies that dir can be created or written. It leaves nothing behind.
 func Check(fsys vfs.FS, dir string) error {
 	there := filepath.Clean(dir)
 	for {
@@ -135,13 +134,12 @@ func Check(fsys vfs.FS, dir string) error {
 // lostAndFound is what ext4 and others put at the root of every file system.
 const lostAndFound = "lost+found"
 
-// isForeign tells if a name in the data directory, or below it, is a file system's or a file
-// manager's: each directory may be a volume of its own, with .snapshot or .Trashes, and
-// somebody may have looked into it with a program that leaves a .DS_Store. The node does not
-// touch them, and may not even be allowed to.
+// isForeign reports whether a name at any level of the data directory belongs to the file system or
+// a file manager. Any directory may be its own volume with .snapshot or .Trashes, or contain a
+// .DS_Store. The node never touches these, and may lack the permission to.
 func isForeign(name string) bool { return name == lostAndFound || strings.HasPrefix(name, ".") }
 
-// removeLeft removes what the node had stored for a cluster that it has left.
+// removeLeft deletes the data of a cluster that the node has left.
 func (d *Dir) removeLeft() error {
 	if d.id.Left == "" {
 		return nil
@@ -160,7 +158,7 @@ func (d *Dir) removeLeft() error {
 	return d.Update(func(id *Identity) { id.Left = "" })
 }
 
-// empty removes what is in a directory, which may be a volume of its own.
+// empty deletes the contents of a directory, which may be a mount point.
 func empty(fsys vfs.FS, dir string) error {
 	names, err := fsys.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {

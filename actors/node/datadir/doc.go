@@ -1,4 +1,4 @@
-// Package datadir is what a node remembers of itself in its data directory: who it is, which
-// log is its own, what others have promised it, and where its replicas lie. It also has the
-// tools for the directory of a node that does not run.
+// Package datadir manages a node's data directory: its lock, the node's identity, the link to its
+// write-ahead log, the log positions acknowledged by peers, and the replica directories. It also
+// implements the offline tools that inspect, repair and recover a stopped node.
 package datadir

@@ -11,7 +11,7 @@ import (
 	"chronik/wal/partlog"
 )
 
-// Error is why a node cannot use its data directory.
+// Error reports that a node cannot use its data directory.
 type Error struct {
 	Dir string
 	Err error
@@ -23,19 +23,18 @@ func (e *Error) Error() string { return fmt.Sprintf("data directory %s: %v", e.D
 // Unwrap implements errors.Unwrap.
 func (e *Error) Unwrap() error { return e.Err }
 
-// FormatError tells that the data directory was written by a newer program.
+// FormatError reports a data directory written by a newer version.
 type FormatError struct {
 	Path          string
 	Format, Knows int
 }
 
-// Error returns a sentence.
+// Error implements error.
 func (e *FormatError) Error() string {
 	return fmt.Sprintf("%s: data format %d is newer than this version supports (%d); use a newer chronik", e.Path, e.Format, e.Knows)
 }
 
-// StorageError tells that a node could not start because its data is damaged
-// or its disk failed.
+// StorageError reports that a node could not start because of corrupt data or a disk failure.
 type StorageError struct{ Err error }
 
 // Error implements error.
@@ -44,8 +43,7 @@ func (e *StorageError) Error() string { return e.Err.Error() }
 // Unwrap returns the cause.
 func (e *StorageError) Unwrap() error { return e.Err }
 
-// IsNewer tells if err says that a newer program wrote the data, which is no
-// damage.
+// IsNewer reports whether err means that a newer version wrote the data. Such data is not corrupt.
 func IsNewer(err error) bool {
 	var (
 		log    *wal.VersionError

@@ -17,13 +17,12 @@ import (
 // dataFormat is the version of the data directory's layout.
 const dataFormat = 1
 
-// Identity is who a node is, for as long as its data directory lives. It is
-// kept in node.json.
+// Identity identifies a node for the lifetime of its data directory. It is stored in node.json.
 type Identity struct {
 	Format int `json:"format"`
 	// ClusterID is empty until the node has formed or joined a cluster.
 	ClusterID string `json:"cluster_id"`
-	// Name is the node's logical name in Raft memberships.
+	// Name is the node's internal name in Raft memberships.
 	Name string `json:"node_name"`
 	// NodeID is the broker id, 0 until the cluster has given one.
 	NodeID int32 `json:"node_id"`
@@ -32,23 +31,23 @@ type Identity struct {
 	// Founders are the initial members of the metadata shard, if this node is
 	// one of them; a node that joined later has none.
 	Founders []Member `json:"founders,omitempty"`
-	// Left is a cluster that never came to life and that the node has left. What it has
-	// stored for it is removed before anything else, and then this is empty.
+	// Left is the id of a cluster that the node has left. The next start first deletes that
+	// cluster's data, then clears the field.
 	Left string `json:"left,omitempty"`
-	// Log is the mark of the write-ahead log, zero until there is one. Versions that have
-	// no marks leave it out.
+	// Log is the mark of the write-ahead log, zero until there is one. Versions without marks omit
+	// it.
 	Log *wal.Mark `json:"log,omitempty"`
-	// Lost says what the node was found to have forgotten.
+	// Lost describes the Raft state that the node was found to have lost.
 	Lost string `json:"lost,omitempty"`
 	// Unsound is a replica whose files could not be loaded.
 	Unsound *Unsound `json:"unsound,omitempty"`
-	// Former is the member whose place this node takes.
+	// Former is the previous incarnation that this node replaces.
 	Former *Former `json:"former,omitempty"`
-	// Released tells that this node gave up its votes when it stopped, and with them its share
-	// of leaders.
+	// Released is set if the node gave up its votes, and with them its share of leaders, at
+	// shutdown.
 	Released bool `json:"released,omitempty"`
-	// Boots is the boot epoch: it grows with every start, also if the disk was
-	// lost meanwhile, because it is not below the time of day in milliseconds when it is noted here.
+	// Boots is the boot epoch. It increases with every start, even across a lost disk, because it
+	// is at least the Unix time in milliseconds when it is written.
 	Boots uint64 `json:"boots"`
 }
 
@@ -58,14 +57,14 @@ type Member struct {
 	ReplicaID uint64 `json:"replica_id"`
 }
 
-// Former is the member whose place a node takes.
+// Former is a node's previous incarnation.
 type Former struct {
 	ClusterID string `json:"cluster_id"`
-	Name      string `json:"node_name"` // empty for one that the node does not know
+	Name      string `json:"node_name"` // empty if the node does not know it
 }
 
-// loadIdentity reads the node's identity, or makes one for an empty directory,
-// and counts this start.
+// loadIdentity reads the node's identity, or creates one in an empty directory, and counts this
+// start.
 func (d *Dir) loadIdentity() error {
 	path := d.Join(IdentityFile)
 	raw, err := vfs.ReadFile(d.FS, path)
@@ -101,9 +100,10 @@ func (d *Dir) isEmptyVolume(name string) bool {
 	return err == nil && !slices.ContainsFunc(names, func(n string) bool { return !isForeign(n) })
 }
 
-// countStart gives this start its boot epoch. The other nodes will know of it, so the next start has to,
-// or it would take the directory for an older copy. Starts for which node.json has no room are counted
-// by the length of the lock file, which takes neither a block nor a name.
+// countStart assigns this start its boot epoch. Peers will learn the epoch, so the next start must
+// know it too, or it would take the directory for an older copy. If the disk is too full to write
+// node.json, the start is counted in the length of the lock file, which needs neither a block nor a
+// directory entry.
 func (d *Dir) countStart() error {
 	lock, err := d.FS.OpenReadWrite(d.Join(lockFile))
 	if err != nil {
@@ -117,7 +117,7 @@ func (d *Dir) countStart() error {
 	count := func(starts int64) error { return errors.Join(lock.Truncate(starts), lock.Sync()) }
 	last := d.id.Boots + uint64(unnoted)
 	d.LastBoot, d.id.Boots = last, max(last+1, uint64(max(0, d.Now.UnixMilli())))
-	uncounted := false // starts may have been, where the lock file could not grow: they went by the clock
+	uncounted := false // starts that could not grow the lock file took their epoch from the clock
 	if _, err := d.FS.Stat(d.Join(IdentityFile + ".tmp")); err == nil {
 		d.LastBoot, uncounted = math.MaxUint64, unnoted == 0
 	}
@@ -152,7 +152,7 @@ func (d *Dir) newIdentity() Identity {
 	return Identity{Format: dataFormat, Name: "n" + hex.EncodeToString(name[:]), Log: new(wal.Mark)}
 }
 
-// Place returns the node's in its cluster, nil if it has none.
+// Place returns the node's cluster membership, or nil if it has none.
 func (id *Identity) Place() *formation.Membership {
 	if id.ClusterID == "" {
 		return nil
@@ -164,7 +164,7 @@ func (id *Identity) Place() *formation.Membership {
 	return m
 }
 
-// Identity returns what node.json says now.
+// Identity returns the current content of node.json.
 func (d *Dir) Identity() Identity {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -184,9 +184,9 @@ func (d *Dir) Update(change func(id *Identity)) error {
 	return nil
 }
 
-// Leave makes the node a new one, which may take the place of a member. Its next start removes
-// what it has stored. It takes a new name, so that a name is in one cluster for ever: others
-// rely on that, however old their news are.
+// Leave gives the node a new identity, which replaces former if that is not nil. The next start
+// deletes the stored data. The name changes too: peers rely on a name belonging to one cluster
+// forever, however stale their information is.
 func (d *Dir) Leave(former *Former) error {
 	return d.Update(func(id *Identity) {
 		left := id.ClusterID
@@ -195,8 +195,8 @@ func (d *Dir) Leave(former *Former) error {
 	})
 }
 
-// toleratesFull tells if node.json could not be replaced for lack of room, and the node can do
-// with the one that is there.
+// toleratesFull reports whether err is a full disk and the node can continue with the existing
+// node.json.
 func (d *Dir) toleratesFull(err error) bool {
 	if !vfs.IsFull(err) || d.Identity().ClusterID == "" {
 		return false

@@ -16,8 +16,8 @@ import (
 	"chronik/wal/vfs"
 )
 
-// Survey is what a stopped node has on its disk. Its JSON form is what nodes that
-// survived are compared by: fields keep their names and meaning.
+// Survey describes the data on a stopped node's disk. Surviving nodes are compared by its JSON
+// form, so fields keep their names and meaning.
 type Survey struct {
 	ClusterID string `json:"cluster_id"`
 	Node      int32  `json:"node"` // broker id, 0 if the node was never registered
@@ -27,14 +27,14 @@ type Survey struct {
 	Replicas   []SurveyedReplica `json:"replicas"` // by shard and replica id
 }
 
-// SurveyedReplica is a replica on the disk of a stopped node. Indexes are those
-// of Raft's log. Of two replicas of a shard the one with the higher last term has
-// more, at equal terms that with the higher last index.
+// SurveyedReplica is a replica on the disk of a stopped node. Indexes are Raft log indexes. Of two
+// replicas of a shard, the longer one has the higher last term or, at equal terms, the higher last
+// index.
 type SurveyedReplica struct {
 	Shard   uint64 `json:"shard"`
 	Replica uint64 `json:"replica"`
-	Kind    string `json:"kind"` // meta, coordination or data; unknown if the metadata here do not know the shard
-	// Role is voter, non-voter, leaving, or stray: no member by the metadata here.
+	Kind    string `json:"kind"` // meta, coordination or data; unknown if the local metadata lacks the shard
+	// Role is voter, non-voter, leaving, or stray if the local metadata does not list the replica.
 	Role       string `json:"role"`
 	LastTerm   uint64 `json:"last_term"`
 	LastIndex  uint64 `json:"last_index"`
@@ -44,7 +44,7 @@ type SurveyedReplica struct {
 	Damage     string `json:"damage,omitempty"` // why it cannot be used
 }
 
-// behind tells if another replica of the shard has more.
+// behind reports whether o is longer than r.
 func (r *SurveyedReplica) behind(o *SurveyedReplica) bool {
 	return o.LastTerm > r.LastTerm || o.LastTerm == r.LastTerm && o.LastIndex > r.LastIndex
 }
@@ -60,19 +60,19 @@ func (s *Survey) replica(shard uint64) *SurveyedReplica {
 
 const roleStray = "stray"
 
-// stopped is the data directory of a node that does not run.
+// stopped is the data directory of a stopped node.
 type stopped struct {
 	fsys  vfs.FS
 	dir   string
 	log   zerolog.Logger
 	id    Identity
 	wal   *wal.LogStore
-	image *metafsm.Image // the whole log of the metadata applied
+	image *metafsm.Image // with the entire metadata log applied
 	lock  io.Closer
 }
 
-// openStopped opens a data directory for a tool. The errors are sentences;
-// errors.Is finds [ErrInUse] in them.
+// openStopped opens a data directory for an offline tool. It returns an error wrapping [ErrInUse]
+// if the node is running.
 func openStopped(fsys vfs.FS, dir string, log zerolog.Logger) (*stopped, error) {
 	s, err := openStoppedLog(fsys, dir, log)
 	if err != nil {
@@ -131,8 +131,8 @@ func (s *stopped) metaOptions() replica.MetaOptions {
 	}
 }
 
-// Inspect lists the replicas in the data directory of a node that does not run. It
-// opens the log as a start does and changes nothing that matters.
+// Inspect lists the replicas in the data directory of a stopped node. It opens the write-ahead log
+// as a start does and changes no stored data.
 func Inspect(fsys vfs.FS, dir string, log zerolog.Logger) (*Survey, error) {
 	s, err := openStopped(fsys, dir, log)
 	if err != nil {
@@ -179,8 +179,8 @@ func (s *stopped) survey() (*Survey, error) {
 	return out, nil
 }
 
-// nodeID returns the node's broker id, also if it had been registered without
-// having heard of it.
+// nodeID returns the node's broker id, even if the node stopped before it learned of its
+// registration.
 func (s *stopped) nodeID() int32 {
 	if b := s.image.BrokerByName(s.id.Name); b != nil {
 		return b.ID

@@ -13,30 +13,30 @@ import (
 	"chronik/wal/vfs"
 )
 
-// A member of a cluster must remember how it has voted and what it has acknowledged. Its
-// log does; node.json names the log, so that a node can tell before anything votes if the
-// two still belong together.
+// A cluster member must retain its votes and the entries that it has acknowledged. Both are in the
+// write-ahead log. node.json identifies that log, so that the node can check that the two match
+// before any replica votes.
 
-// foreignLog ends a start on the log of another node. That one may need it.
+// foreignLog aborts a start on another node's write-ahead log, which that node may still need.
 type foreignLog struct{ dir string }
 
 func (e *foreignLog) Error() string {
 	return fmt.Sprintf("%s is the write-ahead log of another node: restore the log that belongs to this node's %s, or move this one out of the data directory", e.dir, IdentityFile)
 }
 
-// LostState says which part of what a node must remember is gone from its data directory,
-// empty if none is. It changes nothing there. readMark is [wal.ReadMark].
+// LostState describes the Raft state missing from the data directory, or returns "" if none is. It
+// changes nothing on disk. readMark is [wal.ReadMark].
 func (d *Dir) LostState(readMark func(vfs.FS, string) (wal.Mark, error)) (string, error) {
 	fsys, dir, id := d.FS, d.Path, d.Identity()
 	switch {
 	case id.ClusterID == "":
-		return "", nil // it has promised nothing yet
+		return "", nil // it has acknowledged nothing yet
 	case id.Lost != "":
 		return id.Lost, nil
 	case id.Unsound.remains(fsys, dir):
 		return id.Unsound.What, nil
 	case id.Log != nil && *id.Log == (wal.Mark{}):
-		return "", nil // no replica of it has ever run
+		return "", nil // no replica has ever run
 	}
 	path := filepath.Join(dir, LogDir)
 	now, err := readMark(fsys, path)
@@ -66,7 +66,7 @@ func (d *Dir) LostState(readMark func(vfs.FS, string) (wal.Mark, error)) (string
 	return "", nil
 }
 
-// hasReplicas tells if a directory has files of shards.
+// hasReplicas reports whether a data directory contains replica files.
 func hasReplicas(fsys vfs.FS, dir string) (bool, error) {
 	names, err := fsys.List(filepath.Join(dir, replicasDir))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -80,22 +80,22 @@ func hasReplicas(fsys vfs.FS, dir string) (bool, error) {
 	return false, err
 }
 
-// MarkLog notes in node.json which log the node has from now on. Until it is durable no
-// replica may run.
+// MarkLog records the node's write-ahead log in node.json. No replica may run until that is
+// durable.
 func (d *Dir) MarkLog(mark wal.Mark) error {
 	before := d.Identity().Log
 	err := d.Update(func(id *Identity) {
-		id.Log, id.Unsound = &mark, nil // what was missing has been put back, or the node would not be here
+		id.Log, id.Unsound = &mark, nil // the missing files were restored, or startup would not have come this far
 	})
 	if (before == nil || before.Store == mark.Store) && d.toleratesFull(err) {
-		return nil // an older mark tells the same log apart from others
+		return nil // the older mark still identifies this log
 	}
 	return err
 }
 
-// A checkpoint can be damaged or missing though the log has all that the node must remember. What
-// the checkpoint held is nowhere else on this node, so the node starts anew, as without its log,
-// if others may have copies.
+// A checkpoint can be corrupt or missing while the log is intact. Its content exists nowhere else
+// on this node, so the node rejoins as if it had lost its log, provided that other nodes may have
+// replicas.
 
 // Unsound is a replica whose files could not be loaded.
 type Unsound struct {
@@ -106,7 +106,7 @@ type Unsound struct {
 	What       string `json:"what"`
 }
 
-// remains tells if nobody has put back what is missing.
+// remains reports whether the missing files have not been restored.
 func (u *Unsound) remains(fsys vfs.FS, dir string) bool {
 	return u != nil && newestCheckpoint(fsys, dir, u.Shard, u.Replica) <= u.Checkpoint
 }

@@ -10,9 +10,9 @@ import (
 	"chronik/wal/vfs"
 )
 
-// pendingFile says which shards the next start recovers from local replicas. The
-// metadata give the new replica ids, so that all nodes agree on them and of two
-// survivors only one is taken; hence it is the node's start that does it.
+// pendingFile lists the shards that the next start recovers from local replicas. Recovery happens
+// at startup because the metadata assigns the new replica ids: all nodes then agree on them, and
+// only one of two survivors is chosen.
 const pendingFile = "recover.json"
 
 // pending is the content of the file.
@@ -24,7 +24,7 @@ type pending struct {
 // PendingReplica is a replica from which its shard is to be recovered.
 type PendingReplica struct {
 	Shard   uint64 `json:"shard"`
-	Replica uint64 `json:"replica"` // whose data the shard goes on with
+	Replica uint64 `json:"replica"` // the replica whose data is kept
 }
 
 const pendingFormat = 1
@@ -54,7 +54,7 @@ func (d *Dir) Pending() ([]PendingReplica, error) {
 	return p.Shards, err
 }
 
-// Recovered notes that nothing is pending any more.
+// Recovered clears the list of pending shards.
 func (d *Dir) Recovered() error {
 	if err := d.FS.Remove(d.Join(pendingFile)); err != nil {
 		return err

@@ -7,23 +7,24 @@ import (
 	"chronik/cluster/raft"
 )
 
-// positionsFile has what the replicas of other nodes had told this one to be durable, so that it
-// finds out older copies of their data also after it has started again itself. It may be behind: it
-// is written when a node is lost, since that may come back with a copy, when this one stops, and
-// now and then in case all of them fail at once.
+// positionsFile stores the log positions that peers' replicas acknowledged as durable, so that this
+// node can detect their outdated data directories even after its own restart. It may lag. It is
+// written when a peer disconnects, because the peer may return from a backup; at shutdown; and
+// periodically, in case all nodes fail together.
 const positionsFile = "promises.json"
 
 const positionsFormat = 1
 
 type positions struct {
 	Format int `json:"format"`
-	// Node is who was told. A node that starts anew in the same directory does not know it: the
-	// others ask it for what was before they started, and this may be later.
+	// Node is the identity that received the acknowledgments. A new identity in the same directory
+	// ignores them: peers ask for positions from before their start, and these may be later.
 	Node     string         `json:"node"`
 	Promises []raft.Promise `json:"promises"`
 }
 
-// Positions reads the file. Without it, the node knows what it is told from now on.
+// Positions reads the saved positions. Without them, the node knows only what peers acknowledge
+// from now on.
 func (d *Dir) Positions() []raft.Promise {
 	var p positions
 	err := d.Load(positionsFile, &p)
@@ -40,7 +41,7 @@ func (d *Dir) Positions() []raft.Promise {
 	return p.Promises
 }
 
-// SavePositions writes what was promised to the node of a name.
+// SavePositions stores the positions acknowledged to the named node.
 func (d *Dir) SavePositions(node string, all []raft.Promise) error {
 	return d.Save(positionsFile, positions{positionsFormat, node, all})
 }

@@ -12,12 +12,12 @@ import (
 	"chronik/wal/vfs"
 )
 
-// RecoverOptions say what is to be recovered after the loss of a majority (R20).
+// RecoverOptions select what to recover after a permanent loss of quorum (R20).
 type RecoverOptions struct {
 	FS      vfs.FS
 	DataDir string // of a stopped node that survived
-	// Shards are the shards to recover. Empty means all that have lost their
-	// majority and of which this node has the longest replica.
+	// Shards are the shards to recover. Empty means all that have lost their quorum and whose
+	// longest replica is on this node.
 	Shards []uint64
 	// Survivors are the surveys of all other nodes that survived.
 	Survivors []*Survey
@@ -27,7 +27,7 @@ type RecoverOptions struct {
 	Logger zerolog.Logger
 }
 
-// Recovery tells what was or would be recovered.
+// Recovery describes what was recovered, or would be in a dry run.
 type Recovery struct {
 	ClusterID string           `json:"cluster_id"`
 	Node      int32            `json:"node"`
@@ -37,25 +37,23 @@ type Recovery struct {
 	Skipped []string `json:"skipped"`
 }
 
-// RecoveredShard is a shard that goes on with the replica of this node alone.
+// RecoveredShard is a shard that continues from this node's replica alone.
 type RecoveredShard struct {
 	Shard     uint64   `json:"shard"`
 	Kind      string   `json:"kind"`
-	Replica   uint64   `json:"replica"` // before
+	Replica   uint64   `json:"replica"` // id before the recovery
 	LastTerm  uint64   `json:"last_term"`
 	LastIndex uint64   `json:"last_index"`
 	Topics    []string `json:"topics"` // with partitions in it
-	// Loss says in words what may be lost, and what may be there that was never
-	// acknowledged.
+	// Loss describes what may be lost, and what may appear although it was never acknowledged.
 	Loss []string `json:"loss"`
 }
 
-// RecoverShards makes the node's replicas of shards that lost their majority for
-// good the first members of new memberships under new replica ids. The metadata
-// shard is rewritten at once; any other at the node's next start, when the
-// metadata give its new id. The lost nodes must never run again. Errors are
-// sentences; nothing was changed if there is one before the rewrite began, and
-// the call can be repeated at any time.
+// RecoverShards restarts shards that have permanently lost their quorum, each from this node's
+// replica as the sole member with a new replica id. The metadata shard is rewritten immediately.
+// The other shards follow at the next start, when the metadata assigns their ids. The lost nodes
+// must never run again. An error before the rewrite leaves everything unchanged, and the call can
+// be repeated at any time.
 func RecoverShards(opts RecoverOptions) (*Recovery, error) {
 	s, err := openStopped(opts.FS, opts.DataDir, opts.Logger)
 	if err != nil {
@@ -102,8 +100,7 @@ func (s *stopped) recover(opts *RecoverOptions) (*Recovery, error) {
 	return out, s.commit(out, survivors)
 }
 
-// candidate returns the node's replica of a shard, or why it is not to be
-// recovered.
+// candidate returns the node's replica of a shard, or the reason not to recover from it.
 func (s *stopped) candidate(id uint64, own *Survey, survivors []int32, opts *RecoverOptions) (r *SurveyedReplica, why string) {
 	sh := s.image.Shard(id)
 	if sh == nil {
@@ -157,7 +154,7 @@ func voters(sh *metafsm.Shard, survivors []int32) (n int, lost []int32) {
 	return n, lost
 }
 
-// describe says what it means to go on with a replica.
+// describe reports the consequences of recovering from a replica.
 func (s *stopped) describe(id uint64, r *SurveyedReplica, survivors []int32) RecoveredShard {
 	sh := s.image.Shard(id)
 	out := RecoveredShard{
@@ -183,7 +180,7 @@ func (s *stopped) describe(id uint64, r *SurveyedReplica, survivors []int32) Rec
 	return out
 }
 
-// commit has the next start recover the shards, and rewrites the metadata.
+// commit schedules the shards for recovery at the next start and rewrites the metadata.
 func (s *stopped) commit(out *Recovery, survivors []int32) error {
 	p, err := loadPending(s.fsys, s.dir)
 	if err != nil {
@@ -209,9 +206,8 @@ func (s *stopped) commit(out *Recovery, survivors []int32) error {
 	return s.rewriteMeta(survivors)
 }
 
-// rewriteMeta makes this node the only voter of the metadata, in which the lost
-// nodes are away: they get nothing before they are removed. The node's identity
-// names the new replica last: until then nothing has changed for the node.
+// rewriteMeta makes this node the only metadata voter and fences the lost nodes, so that nothing is
+// placed on them. node.json is updated last; until then the node is unaffected.
 func (s *stopped) rewriteMeta(survivors []int32) error {
 	sh := s.image.Shard(MetaShard)
 	cmd := &metafsm.RecoverShard{Shard: MetaShard, Nodes: []int32{s.nodeID()}, Raise: metafsm.RecoverRaise, From: s.id.MetaReplica}

@@ -13,11 +13,11 @@ import (
 	"chronik/wal/vfs"
 )
 
-// A node that gave up its votes when it stopped gets new replicas when it returns (see
-// package lifecycle). What its former ones hold is the beginning of what the new ones need. So their
-// files are put aside, a new replica begins with those of its shard, and is sent the rest.
+// A node that released its votes at shutdown gets new replicas when it returns (see package
+// lifecycle). Its old replicas hold a prefix of the same data. Their files are therefore set aside:
+// the new replica starts from them and receives only the rest.
 
-// asideDir has the files of a former replica, beside those of the shard's replicas.
+// asideDir holds the files of a previous replica, next to the shard's replica directories.
 const asideDir = "aside"
 
 // Replicas returns the directory of all replicas.
@@ -27,7 +27,8 @@ func (d *Dir) asidePath(shardID uint64) string {
 	return filepath.Join(d.Replicas(), fmt.Sprint("s", shardID), asideDir)
 }
 
-// Discard removes the files of a replica that is gone, or puts them aside for the next one if the node returns.
+// Discard deletes the files of a removed replica. If returns is set, it keeps them for the next
+// replica instead.
 func (d *Dir) Discard(shardID, replicaID uint64, returns bool) error {
 	dir, aside := replica.Dir(d.Replicas(), shardID, replicaID), d.asidePath(shardID)
 	if returns && shardID != MetaShard {
@@ -38,11 +39,11 @@ func (d *Dir) Discard(shardID, replicaID uint64, returns bool) error {
 	return d.FS.RemoveAll(dir)
 }
 
-// Inherit gives a new replica the files that were put aside for it.
+// Inherit gives a new replica the files that were set aside for it.
 func (d *Dir) Inherit(shardID, replicaID uint64) error {
 	dir, aside := replica.Dir(d.Replicas(), shardID, replicaID), d.asidePath(shardID)
 	if _, err := d.FS.Stat(aside); err != nil {
-		return nil //nolint:nilerr // there are none, as a rule
+		return nil // usually there are none
 	}
 	if _, err := d.FS.Stat(dir); err == nil {
 		return d.FS.RemoveAll(aside)
@@ -54,7 +55,7 @@ func (d *Dir) Inherit(shardID, replicaID uint64) error {
 	return d.FS.SyncDir(filepath.Dir(aside))
 }
 
-// RemoveAside deletes what no replica has inherited.
+// RemoveAside deletes the set-aside files that no replica has inherited.
 func (d *Dir) RemoveAside() error {
 	shards, err := numbered(d.FS, d.Replicas(), "s")
 	for _, shard := range shards {
@@ -65,7 +66,7 @@ func (d *Dir) RemoveAside() error {
 	return err
 }
 
-// Stored returns the replicas that have a directory, as far as that can be found out.
+// Stored returns the replicas that have a directory. After an error the list may be incomplete.
 func (d *Dir) Stored() (all []raft.Stored, err error) {
 	shards, err := numbered(d.FS, d.Replicas(), "s")
 	errs := []error{err}
@@ -79,9 +80,8 @@ func (d *Dir) Stored() (all []raft.Stored, err error) {
 	return all, errors.Join(errs...)
 }
 
-// numbered returns the numbers of the names in dir that are a prefix and a number. Others
-// are not the node's, such as lost+found on a volume of its own, which it may not even look
-// into.
+// numbered returns the numbers of the entries in dir that consist of prefix and a number. Other
+// entries, such as lost+found, are not the node's and may be unreadable.
 func numbered(fsys vfs.FS, dir, prefix string) (numbers []uint64, err error) {
 	names, err := fsys.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -10,16 +10,17 @@ import (
 
 const (
 	reserveFile  = "reserve" // in the data directory
-	reserveBytes = 16 << 20  // as far as there is room
-	// Others may take at once what a checkpoint was given, and the log's last file may be full.
-	// So a share is left to the next starts, a part of it to each.
+	reserveBytes = 16 << 20  // less if space is short
+	// Other writers may immediately take the space released for a checkpoint, and the log's last
+	// file may be full. So 1/startsShare is kept for later starts, and each start gets
+	// 1/startShare.
 	startsShare, startShare = 4, 8
 )
 
-// Reserve is a file without content that holds room on the disk for what gives more of it
-// back. Files of deleted topics go after a checkpoint that says so (R10), files of the log
-// after one that holds their entries, and a start needs a new file of the log: on a disk
-// that is full to the last byte nobody could ever make room without it.
+// Reserve is a preallocated file that holds disk space for operations that free more of it. Files
+// of deleted topics are removed only after a checkpoint records the deletion (R10), log files only
+// after a checkpoint covers their entries, and a start needs a new log file. Without the reserve, a
+// completely full disk could never be freed.
 type Reserve struct {
 	fs   vfs.FS
 	path string
@@ -29,7 +30,7 @@ type Reserve struct {
 	size int64
 }
 
-// find looks if an earlier run has left the reserve.
+// find picks up a reserve left by an earlier run.
 func (r *Reserve) find(fsys vfs.FS, path string, most int64) {
 	r.fs, r.path, r.most = fsys, path, most
 	if info, err := fsys.Stat(path); err == nil {
@@ -43,12 +44,12 @@ func (r *Reserve) Hold() {
 	defer r.mu.Unlock()
 	for size := r.most; size >= r.most/startShare && size > r.size; size /= 2 {
 		if err := r.grow(size); !vfs.IsFull(err) {
-			return // an error of another kind is the log's business
+			return // the write-ahead log reports other errors
 		}
 	}
 }
 
-// grow takes room beside what is held. The lock is held.
+// grow extends the reserve to size. The caller holds the lock.
 func (r *Reserve) grow(size int64) error {
 	f, err := r.fs.OpenReadWrite(r.path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -72,15 +73,15 @@ func (r *Reserve) Spend() bool {
 	return r.size > r.most/startsShare && r.shrink(r.most/startsShare)
 }
 
-// SpendOnStart gives a start room for its file of the log; false if there is none.
+// SpendOnStart releases space for a start's new log file, and reports whether any was left.
 func (r *Reserve) SpendOnStart() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.size > 0 && r.shrink(max(0, min(r.size, r.most/startsShare)-r.most/startShare))
 }
 
-// shrink gives room back to the disk: at once, which that of a removed file may not be. The lock
-// is held.
+// shrink truncates the reserve. Unlike deletion, truncation frees the space immediately. The caller
+// holds the lock.
 func (r *Reserve) shrink(size int64) bool {
 	f, err := r.fs.OpenReadWrite(r.path)
 	if err != nil {

@@ -16,16 +16,15 @@ import (
 	"chronik/wal/partlog"
 )
 
-// Options say how often and how fast the work is done.
+// Options set the frequency and rate of the checks.
 type Options struct {
-	// ScrubInterval is the time between two readings of all files, negative for never.
+	// ScrubInterval is the time between scrubs of all files. A negative value disables them.
 	ScrubInterval time.Duration
-	// DigestInterval is the time between two comparisons of states.
+	// DigestInterval is the time between comparisons of state digests.
 	DigestInterval time.Duration
-	// RecordsBytes is how much of a partition another node is given at once. Default 1 MiB.
+	// RecordsBytes limits the records sent to a peer per call. Default 1 MiB.
 	RecordsBytes int
-	// ScrubPace pauses after bytes were read to check them, FillPace after some came from other
-	// nodes.
+	// ScrubPace throttles scrub reads, and FillPace the transfers from peers.
 	ScrubPace, FillPace func(ctx context.Context, bytes int) error
 }
 
@@ -45,14 +44,14 @@ type Deps struct {
 	Restored func(partitions []uint64)
 }
 
-// Checker does it for one node.
+// Checker checks and repairs the replicas of one node.
 type Checker struct {
 	Deps
 	opts   Options
 	repair core.Actor
 }
 
-// New returns a node's keeper, which answers those of others from now on.
+// New returns a Checker and registers its peer methods.
 func New(deps Deps, opts Options) *Checker {
 	opts.RecordsBytes = cmp.Or(opts.RecordsBytes, recordsBytes)
 	k := &Checker{Deps: deps, opts: opts}
@@ -63,8 +62,7 @@ func New(deps Deps, opts Options) *Checker {
 	return k
 }
 
-// Start starts the actors that find and mend damaged files, and the one that has replicas'
-// states compared (R5).
+// Start starts the repair actor, the scrubber and the actor that compares digests (R5).
 func (k *Checker) Start() error {
 	k.measure()
 	metrics := repair.NewMetrics(k.Metrics)
@@ -97,18 +95,17 @@ func (k *Checker) measure() {
 	gauge("divided_shards", "Shards led by this node whose replicas have diverged with no majority for any state.", k.Divided.Len)
 }
 
-// Damaged is called once for a partition in whose files damage was
-// found, on whatever goroutine found it. From then on its appends are refused
-// with KAFKA_STORAGE_ERROR, and so are reads that reach the damage; what is
-// sound is still served by a leader until another replica leads, and other
-// partitions go on. The repair actor does the rest.
+// Damaged is called once per corrupt partition, on the goroutine that found the corruption. From
+// then on, appends and reads that reach the corrupt range fail with KAFKA_STORAGE_ERROR. A leader
+// keeps serving intact ranges until another replica leads, and other partitions are unaffected. The
+// repair actor does the rest.
 func (k *Checker) Damaged(id uint64, damage *partlog.CorruptionError) {
 	k.Logger.Error().Err(damage).Str("partition", k.PartitionName(id)).
 		Msg("partition is corrupt on this node; it rejects writes here until it is rebuilt from another replica")
 	k.repair.Send(repair.Found{})
 }
 
-// damaged returns the damaged partitions of this node.
+// damaged returns the corrupt partitions on this node.
 func (k *Checker) damaged() []repair.Target {
 	var out []repair.Target
 	for _, d := range k.Shards.AllData() {
@@ -119,7 +116,7 @@ func (k *Checker) damaged() []repair.Target {
 	return out
 }
 
-// publishOffline tells this node and the others what its replicas cannot serve.
+// publishOffline publishes the local partitions and replicas that are offline.
 func (k *Checker) publishOffline(damaged []repair.Target) {
 	rows := make([]leaders.Offline, 0, len(damaged))
 	for _, t := range damaged {
@@ -136,7 +133,7 @@ func (k *Checker) publishOffline(damaged []repair.Target) {
 	}
 }
 
-// Offline says for people what the replicas here do not serve.
+// Offline describes the local partitions and replicas that are offline.
 func (k *Checker) Offline() (out []string) {
 	for _, d := range k.Shards.AllData() {
 		if d.Diverged() {

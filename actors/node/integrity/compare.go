@@ -18,14 +18,13 @@ import (
 	"chronik/wal/partlog"
 )
 
-// methodSums asks another node for a checksum over a run of a partition's
-// batches.
+// methodSums requests a checksum over a range of a partition's batches.
 const methodSums = "replica.sums"
 
 const (
-	// sumBytes is how much of a partition one checksum covers, about.
+	// sumBytes is the approximate number of bytes that one checksum covers.
 	sumBytes = 16 << 20
-	// compareTime is how long one request for a comparison goes on.
+	// compareTime is how long one comparison request runs.
 	compareTime = 4 * time.Second
 )
 
@@ -39,17 +38,16 @@ type sumsRequest struct {
 
 type sumsResponse struct {
 	LogStart int64  `msgpack:"log_start"`
-	CleanEnd int64  `msgpack:"clean_end"` // below it records may be missing that others still have
+	CleanEnd int64  `msgpack:"clean_end"` // records below it may have been compacted away
 	End      int64  `msgpack:"end"`
 	Next     int64  `msgpack:"next"` // the checksum covers [From, Next)
 	Sum      uint64 `msgpack:"sum"`
-	Thinned  int64  `msgpack:"thinned"` // end of the last batch that has come from a compacted log; 0: none
-	Problem  string `msgpack:"problem"` // why there is none
+	Thinned  int64  `msgpack:"thinned"` // end of the last batch copied from a compacted log, or 0
+	Problem  string `msgpack:"problem"` // why there is no checksum
 }
 
-// sums answers with a checksum over the batches whose base offsets lie in the
-// range, or as many of them as were asked for. It reads like a consumer: a batch
-// whose CRC is wrong is a problem.
+// sums returns a checksum over the batches whose base offsets are in the range, up to the requested
+// size. It reads like a consumer and reports a wrong CRC as a problem.
 func (k *Checker) sums(req *sumsRequest) (*sumsResponse, error) {
 	l := k.logOf(repair.Target{Shard: req.Shard, Partition: req.Partition})
 	if l == nil {
@@ -122,8 +120,8 @@ func (k *Checker) Topics(context.Context) ([]adminapi.Topic, error) {
 	return out, nil
 }
 
-// Compare compares what the replicas of a partition hold, up to the smallest end
-// that is applied on all of them.
+// Compare compares the records of a partition's replicas, up to the lowest offset that all of them
+// have applied.
 func (k *Checker) Compare(ctx context.Context, q adminapi.CompareQuery) (*adminapi.Comparison, error) {
 	image, err := k.Served()
 	if err != nil {
@@ -156,7 +154,7 @@ func (k *Checker) Compare(ctx context.Context, q adminapi.CompareQuery) (*admina
 	return c.out, ctx.Err()
 }
 
-// askSums has a node, which may be this one, answer with [Checker.sums].
+// askSums calls [Checker.sums] on a node, which may be this one.
 func (k *Checker) askSums(ctx context.Context, n *metafsm.Broker, req sumsRequest) (*sumsResponse, error) {
 	if n.ID == k.ID() {
 		return k.sums(&req)
@@ -165,18 +163,18 @@ func (k *Checker) askSums(ctx context.Context, n *metafsm.Broker, req sumsReques
 	return resp, k.CallWithin(ctx, core.CallTimeout, n.Name, methodSums, &req, resp)
 }
 
-// comparison is one request for a comparison.
+// comparison is the state of one comparison request.
 type comparison struct {
 	image     *metafsm.Image
 	ask       func(context.Context, *metafsm.Broker, sumsRequest) (*sumsResponse, error)
-	all       func(name string, count int, do func(i int)) // at the same time
+	all       func(name string, count int, do func(i int)) // runs do concurrently
 	shard     uint64
 	partition uint64
-	nodes     []*metafsm.Broker // that take part
+	nodes     []*metafsm.Broker // the nodes that responded
 	out       *adminapi.Comparison
 }
 
-// each asks all nodes given at the same time.
+// each sends req to the given nodes concurrently.
 func (c *comparison) each(ctx context.Context, nodes []*metafsm.Broker, req sumsRequest) ([]*sumsResponse, []error) {
 	req.Shard, req.Partition = c.shard, c.partition
 	resps, errs := make([]*sumsResponse, len(nodes)), make([]error, len(nodes))
@@ -184,8 +182,8 @@ func (c *comparison) each(ctx context.Context, nodes []*metafsm.Broker, req sums
 	return resps, errs
 }
 
-// bounds finds out who takes part and what can be compared. Below the clean end
-// of any replica the others may have records that it has compacted away.
+// bounds determines the participating nodes and the comparable range. Below any replica's clean
+// end, the others may have records that it has compacted away.
 func (c *comparison) bounds(ctx context.Context, q adminapi.CompareQuery, nodes []*metafsm.Broker) {
 	resps, errs := c.each(ctx, nodes, sumsRequest{})
 	from, end := q.From, int64(-1)
@@ -213,7 +211,7 @@ func (c *comparison) bounds(ctx context.Context, q adminapi.CompareQuery, nodes 
 	c.out.From, c.out.To, c.out.End = from, from, max(from, end)
 }
 
-// step compares the next run of offsets; false if nobody can say where it ends.
+// step compares the next range of offsets and reports whether the comparison may continue.
 func (c *comparison) step(ctx context.Context) bool {
 	next, problems := int64(-1), make(map[int32]string)
 	for _, n := range c.nodes {
@@ -223,11 +221,11 @@ func (c *comparison) step(ctx context.Context) bool {
 			break
 		}
 		if errs[0] == nil {
-			problems[n.ID] = resps[0].Problem // it may be mended before it is asked again
+			problems[n.ID] = resps[0].Problem // it may be repaired before the next request
 		}
 	}
 	if next < 0 {
-		next = c.out.End // all have problems, which are told
+		next = c.out.End // all replicas have problems, which are reported
 	}
 	resps, errs := c.each(ctx, c.nodes, sumsRequest{From: c.out.To, To: next})
 	sums, thinned := make(map[uint64][]int32), int64(0)
@@ -244,7 +242,7 @@ func (c *comparison) step(ctx context.Context) bool {
 		}
 	}
 	if len(sums) > 1 && thinned > c.out.To {
-		// A replica was filled from a compacted one: up to there others may have more.
+		// A replica was copied from a compacted one. Up to there, others may have more records.
 		c.out.Compacted, next = true, min(thinned, c.out.End)
 		clear(sums)
 	}
@@ -255,8 +253,8 @@ func (c *comparison) step(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// difference describes a run of offsets. Who differs is who is not with most of
-// the others; if nobody is, all do.
+// difference describes a range of offsets in which replicas differ. It lists the nodes outside the
+// largest agreeing group, or all nodes if there is a tie.
 func (c *comparison) difference(from, to int64, sums map[uint64][]int32, problems map[int32]string) adminapi.Difference {
 	d := adminapi.Difference{From: from, To: to, Nodes: []int32{}, Problems: []string{}}
 	most, tie := 0, false

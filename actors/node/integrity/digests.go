@@ -12,10 +12,9 @@ import (
 )
 
 const (
-	// methodDigests asks for the digests that a replica keeps of its state.
+	// methodDigests requests a replica's state digests.
 	methodDigests = "replica.digests"
-	// methodDiverged tells a replica that a majority of the others has another
-	// state.
+	// methodDiverged notifies a replica that its state differs from the majority's.
 	methodDiverged = "replica.diverged"
 )
 
@@ -35,7 +34,7 @@ type divergedRequest struct {
 	Digest  uint64 `msgpack:"digest"` // of the majority
 }
 
-// diverged returns the shards whose replica here has another state than most.
+// diverged returns the shards whose local replica has diverged from the majority.
 func (k *Checker) diverged() []uint64 {
 	var out []uint64
 	for _, d := range k.Shards.AllData() {
@@ -46,8 +45,8 @@ func (k *Checker) diverged() []uint64 {
 	return out
 }
 
-// compareDigests compares the states of a shard's replicas and has those taken
-// offline that differ from the majority. Who cannot be asked is left out.
+// compareDigests compares the digests of a shard's replicas and takes those offline that differ
+// from the majority. Unreachable replicas are skipped.
 func (k *Checker) compareDigests(ctx context.Context, shardID uint64) error {
 	image := k.Image.Load()
 	s := image.Shard(shardID)
@@ -121,8 +120,7 @@ func (k *Checker) notifyDiverged(ctx context.Context, nodeID int32, req *diverge
 	return k.CallWithin(ctx, core.CallTimeout, node.Name, methodDiverged, req, nil)
 }
 
-// markDiverged takes a replica of this node offline if it does have another digest
-// than it is told.
+// markDiverged takes a local replica offline if its digest really differs from the one in req.
 func (k *Checker) markDiverged(req *divergedRequest) error {
 	d := k.Shards.Replica(req.Shard)
 	if d == nil || d.ReplicaID() != req.Replica || d.Diverged() {
@@ -137,7 +135,7 @@ func (k *Checker) markDiverged(req *divergedRequest) error {
 		if err := d.SetDiverged(); err != nil {
 			k.Fatal(fmt.Errorf("shard %d: mark the replica as diverged: %w", req.Shard, err))
 		}
-		k.repair.Send(repair.Found{}) // it tells the others
+		k.repair.Send(repair.Found{}) // publishes the offline replica
 	}
 	return nil
 }

@@ -1,3 +1,4 @@
-// Package integrity keeps the replicas of a node whole: it has their files read again, their
-// states compared with those of other nodes, and what is damaged taken offline and rebuilt.
+// Package integrity detects and repairs corruption in a node's replicas. It scrubs their files,
+// compares state digests and records with other nodes, takes corrupt or diverged replicas offline,
+// and rebuilds corrupt partitions from peers.
 package integrity

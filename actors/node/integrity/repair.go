@@ -18,9 +18,9 @@ import (
 const methodRecords = "replica.records"
 
 const (
-	// recordsBytes is how much of a partition is asked for at once.
+	// recordsBytes is the amount of records requested per call.
 	recordsBytes = 1 << 20
-	// recordsTimeout bounds one such question.
+	// recordsTimeout bounds one such call.
 	recordsTimeout = 30 * time.Second
 )
 
@@ -64,7 +64,7 @@ func (k *Checker) repairPartition(ctx context.Context, t repair.Target) error {
 	l := k.logOf(t)
 	s := k.Image.Load().Shard(t.Shard)
 	if l == nil || s == nil {
-		return nil // gone meanwhile
+		return nil // deleted meanwhile
 	}
 	name := k.PartitionName(t.Partition)
 	begin := k.Work.Now()
@@ -75,7 +75,7 @@ func (k *Checker) repairPartition(ctx context.Context, t repair.Target) error {
 	case errors.Is(err, partlog.ErrNotCheckpointed):
 		k.Checkpointer.Send(checkpointer.Due{ShardID: t.Shard})
 	case err == nil:
-		k.Restored([]uint64{t.Partition}) // a coordinator may have stopped at the damage
+		k.Restored([]uint64{t.Partition}) // a coordinator's replay may have stopped at the corruption
 		k.Logger.Info().Str("partition", name).Int64("bytes", bytes).Dur("took", k.Since(begin)).
 			Msg("partition repaired from other replicas")
 	}
@@ -105,8 +105,8 @@ func (k *Checker) peersFor(s *metafsm.Shard, t repair.Target) []repair.Peer {
 	return peers
 }
 
-// records answers another replica that asks for committed batches. Its own state
-// must be beyond what is asked for, or it could take an end for a gap.
+// records returns committed batches to another replica. The local replica must have applied the
+// whole range, or the caller could mistake the end of the log for a gap.
 func (k *Checker) records(req *recordsRequest) (*recordsResponse, error) {
 	d := k.Shards.Replica(req.Shard)
 	l, err := k.intactLog(d, req.Partition)
@@ -130,7 +130,7 @@ func (k *Checker) records(req *recordsRequest) (*recordsResponse, error) {
 	return &recordsResponse{Batches: c.Batches, Next: c.Next, Origin: c.Origin}, nil
 }
 
-// intactLog returns the log of a partition that a local replica, which may be nil, can serve.
+// intactLog returns a partition's log if the local replica d, which may be nil, can serve it.
 func (k *Checker) intactLog(d *replica.Data, partition uint64) (*partlog.Log, error) {
 	var l *partlog.Log
 	if d != nil {
@@ -147,15 +147,15 @@ func (k *Checker) intactLog(d *replica.Data, partition uint64) (*partlog.Log, er
 	return l, nil
 }
 
-// scrubCost is what a partition counts for however small it is: looking at
-// its directory holds up writers.
+// scrubCost is the minimum number of bytes charged per partition, because reading its directory
+// delays writers.
 const scrubCost = 64 << 10
 
-// verify reads the files of a partition.
+// verify scrubs the files of a partition.
 func (k *Checker) verify(ctx context.Context, t repair.Target) (partlog.Verified, error) {
 	l := k.logOf(t)
 	if l == nil || l.Damage() != nil {
-		return partlog.Verified{}, partlog.ErrDropped // or known already
+		return partlog.Verified{}, partlog.ErrDropped // or already known to be corrupt
 	}
 	if err := k.opts.ScrubPace(ctx, scrubCost); err != nil {
 		return partlog.Verified{}, err

@@ -12,8 +12,8 @@ import (
 	"chronik/actors/peers/discovery"
 )
 
-// form makes a new node part of a cluster; one that is part of one has nothing
-// to do. It waits for as many nodes as the settings say.
+// form bootstraps or joins a cluster, unless the node already belongs to one. A bootstrap waits for
+// Options.Expect nodes.
 func (l *Manager) form(ctx context.Context) error {
 	if l.ClusterID() != "" {
 		return nil
@@ -28,7 +28,7 @@ func (l *Manager) form(ctx context.Context) error {
 			id.Founders = append(id.Founders, datadir.Member(f))
 		}
 		if id.Former == nil && len(id.Founders) == 0 {
-			id.Former = &datadir.Former{ClusterID: m.ClusterID} // its disk may be new, and the node not
+			id.Former = &datadir.Former{ClusterID: m.ClusterID} // it may be a known node with a new disk
 		}
 	})
 	if err != nil {
@@ -39,7 +39,7 @@ func (l *Manager) form(ctx context.Context) error {
 	return nil
 }
 
-// saveMembership changes the node's place in its cluster. Others hear of it only once it is durable.
+// saveMembership changes the node's membership. Peers learn of it only once it is durable.
 func (l *Manager) saveMembership(change func(id *datadir.Identity)) error {
 	if err := l.Dir.Update(change); err != nil {
 		return err
@@ -48,17 +48,17 @@ func (l *Manager) saveMembership(change func(id *datadir.Identity)) error {
 	return nil
 }
 
-// statusInterval is the pause between two log lines on what a start waits for.
+// statusInterval is the time between log lines about what startup is waiting for.
 const statusInterval = 5 * time.Second
 
 func (l *Manager) logWaiting(reason string) {
 	l.Logger.Info().Str("reason", reason).Msg("startup is waiting")
 }
 
-// awaitMembership waits and says from time to time for what.
+// awaitMembership waits until the node belongs to a cluster, and periodically logs why it does not.
 func (l *Manager) awaitMembership(ctx context.Context) (formation.Membership, error) {
 	var m formation.Membership
-	var once sync.Once // an actor that is started again decides again
+	var once sync.Once // a restarted actor decides again
 	decided := make(chan struct{})
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -68,7 +68,7 @@ func (l *Manager) awaitMembership(ctx context.Context) (formation.Membership, er
 	}, func() formation.ViewChanged { return l.candidates(l.Peers.View()) })
 	for began := l.Work.Now(); err == nil; {
 		patience := statusInterval
-		if l.former == nil { // or there is a cluster that it belongs to
+		if l.former == nil { // a rejoining node waits indefinitely
 			patience = min(patience, l.opts.FormTimeout-l.Since(began))
 		}
 		switch {
@@ -110,8 +110,7 @@ func (l *Manager) newClusterID() string {
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }
 
-// Expect is how many new nodes this one forms a cluster with. One that takes the place of a
-// member has a cluster.
+// Expect returns the number of nodes to bootstrap a cluster with. It is 0 for a rejoining node.
 func (l *Manager) Expect() int {
 	if l.former != nil {
 		return 0
@@ -119,15 +118,15 @@ func (l *Manager) Expect() int {
 	return l.opts.Expect
 }
 
-// ViewChanged takes from gossip who is there.
+// ViewChanged receives a new gossip view.
 func (l *Manager) ViewChanged(v *discovery.View) {
 	if l.formation.Runs() {
 		l.formation.Send(l.candidates(v))
 	}
 }
 
-// candidates are the live nodes as formation wants to know them. A node that takes the place
-// of a member joins that one's cluster and no other.
+// candidates converts the live nodes for the formation actor. A rejoining node considers only its
+// former cluster.
 func (l *Manager) candidates(v *discovery.View) formation.ViewChanged {
 	var nodes []formation.Node
 	for _, e := range v.Nodes {

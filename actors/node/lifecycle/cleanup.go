@@ -13,22 +13,20 @@ import (
 	"chronik/cluster/raft"
 )
 
-// removeTimeout bounds how long a replica's log may take to be let go.
+// removeTimeout bounds the removal of a replica's log.
 const removeTimeout = time.Minute
 
-// removePause is the time between two attempts: Raft ends a replica beside its
-// caller.
+// removePause is the time between attempts. Raft stops a replica asynchronously.
 const removePause = 50 * time.Millisecond
 
-// Remove ends a replica that the cluster has taken out of its shard, and removes its data.
+// Remove stops a replica that was removed from its shard and deletes its data.
 func (l *Manager) Remove(id raft.Stored) {
 	l.removeNowOrLater(func() error { return l.removeReplica(id.ShardID, id.ReplicaID) })
 }
 
-// removeNowOrLater removes what nobody needs any more. What cannot be removed is in nobody's
-// way: on NFS and some FUSE file systems a directory stays as long as somebody has one of
-// its files open, and on a full disk the note that something is gone may find no room. So
-// it is no failure, and tried again.
+// removeNowOrLater calls remove and, if that fails, retries the cleanup in the background. Leftover
+// files are harmless, so failure is not fatal. On NFS and some FUSE file systems a directory cannot
+// be deleted while one of its files is open, and on a full disk the removal may not be recordable.
 func (l *Manager) removeNowOrLater(remove func() error) {
 	err := remove()
 	if err == nil || l.garbage.Swap(true) {
@@ -47,8 +45,7 @@ func (l *Manager) removeNowOrLater(remove func() error) {
 	})
 }
 
-// removeReplica stops a replica that is no member of its shard any more and
-// deletes its log, checkpoint and segments. It blocks.
+// removeReplica stops a removed replica and deletes its log, checkpoint and segments. It blocks.
 func (l *Manager) removeReplica(shardID, replicaID uint64) error {
 	l.removing.Lock()
 	defer l.removing.Unlock()
@@ -78,7 +75,7 @@ func (l *Manager) removeReplica(shardID, replicaID uint64) error {
 	return l.Dir.Discard(shardID, replicaID, l.returns.Load())
 }
 
-// unlessClosing swallows an error that only says that the node is stopping.
+// unlessClosing drops an error that only means that the node is stopping.
 func unlessClosing(err error) error {
 	if errors.Is(err, raft.ErrClosed) {
 		return nil
@@ -86,16 +83,15 @@ func unlessClosing(err error) error {
 	return err
 }
 
-// removeStrays deletes what is on the disk of replicas that the metadata know no
-// more (R20): the node was away when they were removed, or ended in the middle of
-// removing them. Ids are not given twice, so that an image that is behind only
-// makes it keep more.
+// removeStrays deletes the data of replicas that the metadata no longer lists (R20), because the
+// node was down when they were removed or crashed while removing them. Ids are never reused, so an
+// outdated image only keeps more.
 func (l *Manager) removeStrays() error {
 	stored, err := l.Raft.Stored()
 	if err != nil {
 		return err
 	}
-	image := l.Image.Load() // after what is stored: it knows whatever was started
+	image := l.Image.Load() // loaded after the list, so it knows every replica that was started
 	var errs []error
 	for _, id := range stored {
 		if !l.isStray(image, id) {
@@ -112,7 +108,7 @@ func (l *Manager) removeStrays() error {
 	return errors.Join(errs...)
 }
 
-// isStray tells if a replica was a member of its shard and is none any more.
+// isStray reports whether a replica was removed from its shard.
 func (l *Manager) isStray(image *metafsm.Image, id raft.Stored) bool {
 	if id.ShardID == core.MetaShard && id.ReplicaID == l.MetaReplica() {
 		return false

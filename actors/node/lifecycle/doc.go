@@ -1,6 +1,6 @@
-// Package lifecycle is a node's way into its cluster and out of it: it forms or joins one, finds
-// out if the node still is what the others remember, starts anew and takes its former place if
-// not, removes what it has no use for, and gives up its votes before it stops.
+// Package lifecycle manages a node's cluster membership: bootstrap, join, detection of lost or
+// outdated local state, rejoining in place of the previous incarnation, cleanup of removed
+// replicas, and releasing votes at shutdown.
 //
-// Each step looks at what there is, so that it does not matter where the last start has ended.
+// Each step works from the current state, so a start can follow a crash at any point.
 package lifecycle

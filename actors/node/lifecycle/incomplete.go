@@ -11,13 +11,13 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// errIncompleteBootstrap ends a start that waits for a cluster that never came to life. The next one
-// forms or joins another.
+// errIncompleteBootstrap aborts a start that waits for a cluster whose bootstrap never completed.
+// The next start bootstraps or joins another.
 var errIncompleteBootstrap = errors.New("abandoning an incomplete bootstrap: most founding nodes are in another cluster, and no data was stored")
 
-// abandonBootstrap makes the node a new one if the cluster that it has founded can never come
-// to life: this node had decided, and died or was not seen, before the others knew, who then
-// formed another cluster. It returns errIncompleteBootstrap if so.
+// abandonBootstrap resets the node's identity and returns errIncompleteBootstrap if the cluster
+// that it founded can never start. That happens if this node committed to the plan and then crashed
+// or became unreachable, and the other founders formed another cluster.
 func (l *Manager) abandonBootstrap() error {
 	if !l.isBootstrapIncomplete() {
 		return nil
@@ -28,9 +28,9 @@ func (l *Manager) abandonBootstrap() error {
 	return fmt.Errorf("%w (cluster %s)", errIncompleteBootstrap, l.ClusterID())
 }
 
-// isBootstrapIncomplete needs both: that the others cannot have decided anything, and that nothing here
-// says that they did. Their data directories may have been set back to before the cluster was
-// formed, and then this node has the only copy of it.
+// isBootstrapIncomplete requires both that the other founders cannot have committed anything and
+// that no local state says they did. Their data directories may have been restored to a state
+// before the bootstrap, which leaves this node with the only copy of the cluster.
 func (l *Manager) isBootstrapIncomplete() bool {
 	id := l.Place.Load()
 	if len(id.Founders) == 0 || id.NodeID != 0 || len(l.pending) > 0 {
@@ -52,7 +52,7 @@ func (l *Manager) isBootstrapIncomplete() bool {
 	return formation.Stillborn(len(id.Founders), elsewhere)
 }
 
-// absentVoters says which voters of the metadata are not there, as the end of a sentence.
+// absentVoters lists the metadata voters that are not alive, as the end of a sentence.
 func (l *Manager) absentVoters() string {
 	var absent []string
 	view := l.Peers.View()
@@ -76,7 +76,7 @@ func (l *Manager) absentVoters() string {
 	return "; missing: " + strings.Join(absent, "; ")
 }
 
-// metaVoters returns the names of the nodes that vote on the metadata, as far as they are known.
+// metaVoters returns the internal names of the known metadata voters.
 func (l *Manager) metaVoters() (names []string) {
 	image := l.Image.Load()
 	if image == nil || image.Shard(core.MetaShard) == nil {

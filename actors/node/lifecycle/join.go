@@ -15,18 +15,18 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// Methods that serve nodes that are in no cluster yet, and may be of any version: requests and
-// answers only ever get new fields.
+// Peer methods for nodes that belong to no cluster yet. Those may run any version, so requests and
+// responses may only gain fields.
 const (
-	// methodPromise asks a new node to found a cluster with others.
+	// methodPromise asks a new node to commit to a bootstrap plan.
 	methodPromise = "formation.promise"
-	// methodStands asks a new node if a plan of its own still stands.
+	// methodStands asks a new node whether a plan that it proposed is still valid.
 	methodStands = "formation.stands"
-	// methodJoin asks a member to let a new node in.
+	// methodJoin asks a member to admit a new node.
 	methodJoin = "cluster.join"
 )
 
-// Unclustered tells if nodes that are in no cluster may call a method, and be called.
+// Unclustered reports whether a method may be called by and on nodes that belong to no cluster.
 func Unclustered(method string) bool {
 	return method == methodJoin || method == methodPromise || method == methodStands
 }
@@ -57,20 +57,20 @@ type joinResponse struct {
 	NodeID      int32               `msgpack:"node_id"`
 	MetaReplica uint64              `msgpack:"meta_replica"`
 	Founders    []formation.Founder `msgpack:"founders"`
-	// Refused says why the node cannot be let in, whomever it asks.
+	// Refused is a reason for rejection that every member would give.
 	Refused string `msgpack:"refused"`
 }
 
-// Form begins to make a new node part of a cluster. Once opts.Decided is called, the owner
-// writes the place down and tells it to [Node.Place].
+// Form starts the formation actor. When opts.Decided is called, the caller must persist the
+// membership and then publish it with [core.Identity.SetMembership].
 func (l *Manager) Form(opts formation.Options, view func() formation.ViewChanged) error {
 	brief := func(ref *runtime.Ref) { ref.Send(view()) }
 	opts.Self, opts.Peers, opts.Resume = l.Name, formationPeers{l}, brief
 	return l.Spawn(&l.formation, "formation", func() runtime.Actor { return formation.New(opts) }, brief)
 }
 
-// Founding returns the command that makes the metadata of the cluster that the node has founded,
-// nil if it has founded none or knows that they are made.
+// Founding returns the command that initializes the cluster metadata, or nil if this node is not a
+// founder or the metadata is already initialized.
 func (l *Manager) Founding() *metafsm.InitCluster {
 	place := l.Place.Load()
 	if len(place.Founders) == 0 || core.HasCluster(l.Image.Load()) {
@@ -83,13 +83,13 @@ func (l *Manager) Founding() *metafsm.InitCluster {
 	return cmd
 }
 
-// Registration returns the command by which the node tells the cluster that it has started.
+// Registration returns the command that registers this start with the cluster.
 func (l *Manager) Registration() *metafsm.RegisterBroker {
 	return &metafsm.RegisterBroker{Name: l.Name, BootEpoch: l.BootEpoch, ID: l.ID(), Listeners: l.Listeners, Rack: l.Rack, MaxLevel: l.MaxLevel}
 }
 
-// AskToJoin asks a member for a place in its cluster, or for a new replica of the metadata if the
-// node has a place. A [formation.Refusal] is what every member would say.
+// AskToJoin asks a member for admission, or for a new metadata replica if this node is already a
+// member. Every member would return the same [formation.Refusal].
 func (l *Manager) AskToJoin(peer string) (formation.Membership, error) {
 	var resp joinResponse
 	err := l.CallWithin(context.Background(), core.CallTimeout, peer, methodJoin, &joinRequest{BootEpoch: l.BootEpoch, Listeners: l.Listeners, Rack: l.Rack, MaxLevel: l.MaxLevel}, &resp)
@@ -103,7 +103,7 @@ func (l *Manager) AskToJoin(peer string) (formation.Membership, error) {
 	return formation.Membership{ClusterID: resp.ClusterID, MetaReplica: resp.MetaReplica, NodeID: resp.NodeID, Founders: resp.Founders}, err
 }
 
-// formationPeers asks other nodes.
+// formationPeers makes the formation actor's peer calls.
 type formationPeers struct{ l *Manager }
 
 // Promise implements formation.Peers.
@@ -140,7 +140,7 @@ func (l *Manager) stands(ctx context.Context, _ string, req *standsRequest) (*st
 	return &standsResponse{Stands: stands}, err
 }
 
-// askFormation sends the actor a question, and waits for the answer.
+// askFormation sends a request to the formation actor and waits for the reply.
 func (l *Manager) askFormation(ctx context.Context, question func(reply func(bool, error)) any) (bool, error) {
 	if !l.formation.Runs() {
 		return false, errors.New("the node already belongs to a cluster or is still starting")
@@ -160,9 +160,9 @@ func (l *Manager) askFormation(ctx context.Context, question func(reply func(boo
 	return yes, refusal
 }
 
-// answerJoin answers a node that wants to join. A founder is told its place in the
-// plan, which needs nobody else: the cluster may wait for it. Any other node is
-// registered and given a replica of the metadata shard.
+// answerJoin handles a join request. A founder gets its membership from the bootstrap plan, without
+// a quorum, because the cluster may be waiting for it. Any other node is registered and gets a
+// metadata replica.
 func (l *Manager) answerJoin(ctx context.Context, peer string, req *joinRequest) (*joinResponse, error) {
 	own, image := l.Place.Load(), l.Image.Load()
 	if own == nil {
@@ -179,7 +179,7 @@ func (l *Manager) answerJoin(ctx context.Context, peer string, req *joinRequest)
 	for _, m := range core.InitialMembers(image, image.Shard(core.MetaShard)) {
 		founders = append(founders, formation.Founder(m))
 	}
-	// Who has lost the place of a founder joins like others.
+	// A founder whose replica was removed joins like any other node.
 	if resp.place(founders, peer) && !image.Shard(core.MetaShard).Forgotten(resp.MetaReplica) {
 		return resp, nil
 	}
@@ -201,7 +201,7 @@ func (l *Manager) answerJoin(ctx context.Context, peer string, req *joinRequest)
 	return resp, nil
 }
 
-// place tells a founder its place; false if peer is none.
+// place fills in a founder's membership and reports whether peer is a founder.
 func (r *joinResponse) place(founders []formation.Founder, peer string) bool {
 	i := slices.IndexFunc(founders, func(f formation.Founder) bool { return f.Name == peer })
 	if i < 0 {

@@ -19,31 +19,31 @@ import (
 	"chronik/wal/vfs"
 )
 
-// Storage is the port to a node's log and to Raft, which it opens once it is in a cluster.
+// Storage is the port that opens the write-ahead log and Raft once the node belongs to a cluster.
 type Storage interface {
 	// ReadMark is [wal.ReadMark].
 	ReadMark(fsys vfs.FS, dir string) (wal.Mark, error)
 	OpenLog() (core.Log, error)
-	// OpenRaft is given what other nodes had promised before this start.
+	// OpenRaft receives the log positions that peers acknowledged before this start.
 	OpenRaft(promises []raft.Promise) (core.Raft, error)
 }
 
 // Options configure a [Manager].
 type Options struct {
-	// Expect is how many new nodes form a cluster together, 0 if this one only joins.
+	// Expect is the number of new nodes that bootstrap a cluster together, or 0 to only join.
 	Expect int
-	// Seeded tells that the node was given addresses of others.
+	// Seeded is set if the node was given addresses of other nodes.
 	Seeded bool
 	// Promised receives the id of a cluster that the node has agreed to found. Rejected returns
 	// why gossip last rejected a peer, or "". Both are optional and must not block.
 	Promised func(clusterID string)
 	Rejected func() string
-	// FormTimeout bounds how long a new node waits for them, ShutdownTimeout a stop.
+	// FormTimeout bounds a new node's wait for a cluster, and ShutdownTimeout a shutdown.
 	FormTimeout, ShutdownTimeout time.Duration
-	// GarbagePause is the time between two attempts to remove what the disk would not let go. Default 1 min.
+	// GarbagePause is the time between retries of a failed replica cleanup. Default 1 min.
 	GarbagePause time.Duration
 	Storage      Storage
-	// Host begins to host what the metadata say.
+	// Host starts the replicas that the metadata assigns to this node.
 	Host func() error
 }
 
@@ -84,29 +84,29 @@ type Deps struct {
 	Random  func([]byte)
 }
 
-// Manager is one of a node, from a start to its end.
+// Manager manages a node's membership from startup to shutdown.
 type Manager struct {
 	Deps
 	opts      Options
 	formation core.Actor
 
-	former    *datadir.Former          // whose place the node was to take when it started
+	former    *datadir.Former          // previous incarnation to replace, as of startup
 	pending   []datadir.PendingReplica // shards to recover
-	lost      atomic.Pointer[string]   // what the node has forgotten, in words; nil for nothing
-	lostState sync.Map                 // names of nodes that have told to have lost their memory
+	lost      atomic.Pointer[string]   // description of the lost Raft state, or nil
+	lostState sync.Map                 // names of peers that reported lost Raft state
 	stale     staleCheck
 	parting   atomic.Pointer[parting]
 
 	present  chan struct{} // closed once the image is no older than this start
-	changed  chan struct{} // of 1: a shard's role or the image changed
-	labeling atomic.Bool   // the metadata are being told the node's name
+	changed  chan struct{} // capacity 1: a shard's role or the image changed
+	labeling atomic.Bool   // the node's configured name is being proposed
 
 	removing sync.Mutex  // one replica is removed at a time
-	garbage  atomic.Bool // some could not be, and is tried again
-	returns  atomic.Bool // the node gets new replicas of what it had
+	garbage  atomic.Bool // a cleanup failed and is being retried
+	returns  atomic.Bool // the node released its votes and gets its shards back
 }
 
-// New returns the life of a node, which answers others from now on.
+// New returns a Manager and registers its peer methods.
 func New(deps Deps, opts Options) *Manager {
 	l := &Manager{Deps: deps, opts: opts, present: make(chan struct{}), changed: make(chan struct{}, 1)}
 	l.stale.parted = make(chan struct{}, 1)
@@ -120,7 +120,7 @@ func New(deps Deps, opts Options) *Manager {
 	return l
 }
 
-// LoadState finds out from the data directory where the last life has ended.
+// LoadState reads from the data directory how the previous run ended.
 func (l *Manager) LoadState() (err error) {
 	id := l.Dir.Identity()
 	l.former = id.Former
@@ -135,8 +135,8 @@ func (l *Manager) LoadState() (err error) {
 	return err
 }
 
-// Start returns when the node is a member of its cluster, and its shards have leaders. After some
-// errors it has to start again, see [RestartReason].
+// Start returns when the node is a member of its cluster and its shards have leaders. Some errors
+// require a restart; see [RestartReason].
 func (l *Manager) Start(ctx context.Context) error {
 	if err := l.form(ctx); err != nil {
 		return err
@@ -150,7 +150,7 @@ func (l *Manager) Start(ctx context.Context) error {
 	if err := l.Host.Start(); err != nil {
 		return err
 	}
-	// A new copy of the metadata begins with their history, by which nothing is to be hosted.
+	// A new metadata replica first replays history, which must not start any replicas.
 	if known := l.Log.LastIndex(core.MetaShard, l.MetaReplica()) > 0; known && l.ID() != 0 && len(l.pending) == 0 {
 		if err := l.opts.Host(); err != nil {
 			return err
@@ -166,7 +166,7 @@ func (l *Manager) Start(ctx context.Context) error {
 	return err
 }
 
-// RestartReason returns why a node has to start again after an error, empty if it does not.
+// RestartReason returns why the node must restart after err, or "" if it must not.
 func RestartReason(err error) string {
 	switch {
 	case isLostState(err):
@@ -211,7 +211,7 @@ func (l *Manager) ImageChanged(before, image *metafsm.Image) {
 	l.Poke()
 }
 
-// Poke wakes a start that waits for a role or an image.
+// Poke wakes a startup that is waiting for a role or an image.
 func (l *Manager) Poke() { signal(l.changed) }
 
 func signal(to chan<- struct{}) {
@@ -221,7 +221,7 @@ func signal(to chan<- struct{}) {
 	}
 }
 
-// PeerChanged takes from a link that its peer is reached, or not any more.
+// PeerChanged handles a peer connecting or disconnecting.
 func (l *Manager) PeerChanged(peer string, up bool) {
 	if !up {
 		signal(l.stale.parted)

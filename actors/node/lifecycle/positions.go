@@ -7,18 +7,18 @@ import (
 	"chronik/cluster/raft"
 )
 
-// positionsInterval is how often promises are written down while nothing happens to any node.
+// positionsInterval is how often peers' acknowledged positions are saved while no peer disconnects.
 const positionsInterval = 10 * time.Minute
 
-// SavePositions writes down what others have promised, if the disk has room for it: a node does without.
+// SavePositions saves the log positions acknowledged by peers. A failure, such as a full disk, is
+// only logged.
 func (l *Manager) SavePositions() {
 	if err := l.writePositions(); err != nil {
 		l.Logger.Info().Err(err).Msg("cannot save the log positions acknowledged by peers")
 	}
 }
 
-// writePositions writes them if there is something new. Replicas that are gone for good are
-// left out.
+// writePositions writes the positions if they have changed. It omits removed replicas.
 func (l *Manager) writePositions() error {
 	r := &l.stale
 	r.keeping.Lock()
@@ -40,7 +40,7 @@ func (l *Manager) writePositions() error {
 	return err
 }
 
-// savePositionsLoop notes them until the node stops.
+// savePositionsLoop saves the positions until the node stops.
 func (l *Manager) savePositionsLoop() {
 	for {
 		if !l.Wait(l.Living, l.stale.parted, positionsInterval) && l.Living.Err() != nil {

@@ -10,8 +10,8 @@ import (
 	"chronik/cluster/shardfsm"
 )
 
-// recoverPending recovers the shards that the operator has asked for. No replica
-// of theirs runs here. What it has begun, the next start completes.
+// recoverPending recovers the shards that the operator selected. None of their replicas is running
+// here. If it is interrupted, the next start completes it.
 func (l *Manager) recoverPending(ctx context.Context) error {
 	for _, p := range l.pending {
 		to, err := l.claim(ctx, p)
@@ -23,7 +23,7 @@ func (l *Manager) recoverPending(ctx context.Context) error {
 		}
 		var failed error
 		done := make(chan struct{})
-		l.Work.Go("recover", func() { // a storage failure ends the node, and not this call
+		l.Work.Go("recover", func() { // a storage failure makes the node exit, but may block this call
 			failed = l.Log.Rescue(ctx, l.Host.DataOptions(p.Shard, p.Replica, discardSink{}), replica.Rescue{Node: l.Name, From: p.Replica, To: to})
 			close(done)
 		})
@@ -43,8 +43,8 @@ func (l *Manager) recoverPending(ctx context.Context) error {
 	return l.Dir.Recovered()
 }
 
-// claim has the metadata give a shard to this node and returns the new replica
-// id, or 0 if the shard is no more, or goes on elsewhere.
+// claim has the metadata assign a shard to this node and returns the new replica id, or 0 if the
+// shard was deleted or recovered elsewhere.
 func (l *Manager) claim(ctx context.Context, p datadir.PendingReplica) (uint64, error) {
 	cmd := &metafsm.RecoverShard{Shard: p.Shard, Nodes: []int32{l.ID()}, Raise: metafsm.RecoverRaise, From: p.Replica}
 	if s := l.Image.Load().Shard(p.Shard); s != nil && !s.Forgotten(p.Replica) {
@@ -58,14 +58,14 @@ func (l *Manager) claim(ctx context.Context, p datadir.PendingReplica) (uint64, 
 	}
 	s := l.Image.Load().Shard(p.Shard)
 	if s != nil && len(s.Initial) == 1 && s.Initial[0].NodeID == l.ID() && s.Initial[0].ReplicaID > p.Replica {
-		return s.Initial[0].ReplicaID, nil // it was given before a crash
+		return s.Initial[0].ReplicaID, nil // assigned before a crash
 	}
 	l.Logger.Error().Uint64("shard", p.Shard).Uint64("replica", p.Replica).
 		Msg("shard not recovered from this node: it was deleted or recovered from another node")
 	return 0, nil
 }
 
-// discardSink hears nothing of what is applied.
+// discardSink ignores applied entries.
 type discardSink struct{}
 
 func (discardSink) Applied(uint64, *shardfsm.Result) {}

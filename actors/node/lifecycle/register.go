@@ -14,9 +14,8 @@ import (
 	"chronik/cluster/placement"
 )
 
-// join makes the cluster's metadata, if they are new, and registers the node. It
-// waits as long as the metadata shard has no leader: the other nodes may have
-// yet to start.
+// join initializes the metadata of a new cluster and registers the node. It waits for a metadata
+// leader indefinitely, because other nodes may not have started yet.
 func (l *Manager) join(ctx context.Context) error {
 	if cmd := l.Founding(); cmd != nil {
 		if _, err := l.proposeUntilApplied(ctx, cmd); err != nil {
@@ -75,8 +74,8 @@ func (l *Manager) proposeUntilApplied(ctx context.Context, cmd metafsm.Command) 
 	}
 }
 
-// setInitialLevel has a new cluster begin at the highest level that its founders support. Each
-// of them calls it when it has registered for the first time: the last one knows all.
+// setInitialLevel raises a new cluster to the highest feature level that its founders support. Each
+// founder calls it after its first registration, so the last one sees them all.
 func (l *Manager) setInitialLevel(ctx context.Context) error {
 	image := l.Image.Load()
 	to := changes.CommonLevel(image)
@@ -89,8 +88,8 @@ func (l *Manager) setInitialLevel(ctx context.Context) error {
 	return nil
 }
 
-// registerLabel tells the metadata what the node is called, if they do not know and can. It is
-// called with each new image and does not wait.
+// registerLabel proposes the node's configured name if the metadata has another one and its feature
+// level allows it. It is called for each new image and does not block.
 func (l *Manager) registerLabel(image *metafsm.Image) {
 	if !image.HasLabels() {
 		return
@@ -102,9 +101,9 @@ func (l *Manager) registerLabel(image *metafsm.Image) {
 	l.Client().Go(&metafsm.LabelBroker{ID: self.ID, Label: l.Label}, func(metadata.Reply) { l.labeling.Store(false) })
 }
 
-// awaitShards waits until the cluster has its shards and every local one has a
-// leader. It does not wait for long for those that can have none, or that nobody makes:
-// what has lost its majority must not take the rest along.
+// awaitShards waits until the cluster has its shards and every local one has a leader. After
+// statusInterval it stops waiting for shards that have no quorum or are not being created, so that
+// they do not block the others.
 func (l *Manager) awaitShards(ctx context.Context) error {
 	for told, late := l.Work.Now(), false; !l.shardsReady(late); {
 		switch {
@@ -112,7 +111,7 @@ func (l *Manager) awaitShards(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return fmt.Errorf("shards are not ready: %w", ctx.Err())
 		default:
-			if _, err := l.askRemoved(ctx); err != nil { // then the image names shards that it has left
+			if _, err := l.askRemoved(ctx); err != nil { // the image may list shards that the node has left
 				return err
 			}
 			told, late = l.Work.Now(), true
@@ -124,9 +123,9 @@ func (l *Manager) awaitShards(ctx context.Context) error {
 	return nil
 }
 
-// shardsReady tells if the shards are there and the local ones have leaders; late
-// leaves out those whose majority is away. Until each node has one to lead, the first
-// topics would lie on the nodes that were quickest.
+// shardsReady reports whether the shards exist and the local ones have leaders. If late is set, it
+// ignores shards without a quorum. Every node needs a shard to lead, or the first topics would be
+// placed on the fastest nodes.
 func (l *Manager) shardsReady(late bool) bool {
 	image := l.Image.Load()
 	least := placement.Params{DataShardsPerNode: 1, CoordinationShards: l.Placement().CoordinationShards}

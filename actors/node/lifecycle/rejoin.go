@@ -16,16 +16,17 @@ import (
 	"chronik/wal"
 )
 
-// A node without its memory has no vote: it could give it twice, and what it had
-// acknowledged would count as held by a majority that is none. It starts anew instead, as
-// a node that joins, once the others hold all that its shards have. Nothing is removed
-// from its disk before they say so.
+// A node that has lost its Raft state must not vote: it could vote twice in a term, and entries
+// that it had acknowledged would wrongly count as held by a majority. It rejoins as a new member
+// instead, once the other nodes hold all data of its shards. Nothing is deleted from its disk until
+// they confirm that.
 
-// errRejoin ends a start of a node without its memory. The next one joins the cluster.
+// errRejoin aborts the start of a node that has lost its Raft state. The next start joins the
+// cluster.
 var errRejoin = errors.New("local Raft state is lost; peers hold all committed data; rejoining as a new member")
 
-// methodSpare asks a member if the cluster holds all that the caller's shards have without
-// the caller, which has lost its memory.
+// methodSpare asks a member whether the cluster holds all data of the caller's shards without the
+// caller, which has lost its Raft state.
 const methodSpare = "cluster.spare"
 
 type spareRequest struct {
@@ -34,15 +35,15 @@ type spareRequest struct {
 
 type spareResponse struct {
 	Spared  bool   `msgpack:"spared"`
-	Waiting string `msgpack:"waiting"` // for what, if not yet
-	Refused string `msgpack:"refused"` // why never
+	Waiting string `msgpack:"waiting"` // what is still missing
+	Refused string `msgpack:"refused"` // why it can never succeed
 }
 
-// askPause is the time between two rounds of questions.
+// askPause is the time between rounds of methodSpare calls.
 const askPause = 500 * time.Millisecond
 
-// rejoinAsNew waits until the cluster can spare the node as it was, makes it a new one, and
-// returns errRejoin. It returns another error if nobody has what is lost.
+// rejoinAsNew waits until the cluster no longer needs this incarnation, resets the node's identity
+// and returns errRejoin. It returns another error if no node has the lost data.
 func (l *Manager) rejoinAsNew(ctx context.Context) error {
 	lost := *l.lost.Load()
 	l.Logger.Warn().Str("lost", lost).Msg("local Raft state is lost; this node does not vote until it has rejoined")
@@ -69,12 +70,12 @@ func (l *Manager) rejoinAsNew(ctx context.Context) error {
 	}
 }
 
-// isAlone tells if there can be no other node of the cluster, as far as this one can know.
+// isAlone reports whether, as far as this node knows, the cluster has no other node.
 func (l *Manager) isAlone() bool {
 	return len(l.Place.Load().Founders) == 1 && !l.opts.Seeded && len(l.Peers.View().Nodes) == 1
 }
 
-// askReplaceable asks the live nodes until one gives an answer that decides.
+// askReplaceable asks the live nodes until one gives a final answer.
 func (l *Manager) askReplaceable(ctx context.Context) spareResponse {
 	out, problem := spareResponse{}, "no other node is reachable"
 	for _, e := range l.others() {
@@ -93,8 +94,8 @@ func (l *Manager) askReplaceable(ctx context.Context) spareResponse {
 	return out
 }
 
-// answerSpare answers a node that has lost its memory. It is fenced in any case, so that nothing
-// is given to it.
+// answerSpare responds to a node that has lost its Raft state. It fences that node whatever the
+// answer, so that nothing is placed on it.
 func (l *Manager) answerSpare(ctx context.Context, peer string, req *spareRequest) (*spareResponse, error) {
 	if l.lost.Load() != nil {
 		return nil, errors.New("that node has also lost its Raft state")
@@ -127,9 +128,9 @@ func (l *Manager) answerSpare(ctx context.Context, peer string, req *spareReques
 	return &spareResponse{Spared: waiting+refused == "", Waiting: waiting, Refused: refused}, nil
 }
 
-// metaQuorumLost says what to do if so many voters of the metadata have lost their memory that the
-// others cannot be a majority any more, empty if they can. Only people can know whether those
-// that are left have everything.
+// metaQuorumLost returns recovery advice if so many metadata voters have lost their Raft state that
+// the rest cannot form a quorum, and "" otherwise. Only an operator can know whether the remaining
+// voters have all data.
 func (l *Manager) metaQuorumLost() string {
 	voters, image := l.metaVoters(), l.Image.Load()
 	var left []string
@@ -150,8 +151,8 @@ func (l *Manager) metaQuorumLost() string {
 		len(voters)-len(left), len(voters), strings.Join(left, ", "))
 }
 
-// handleLogFailure ends a start whose log cannot be opened, or has the node start anew if that is
-// because the log is damaged and others have copies.
+// handleLogFailure returns err, the error from opening the write-ahead log, unless the log is
+// corrupt and other nodes may have replicas. In that case the node rejoins.
 func (l *Manager) handleLogFailure(ctx context.Context, err error) error {
 	if _, damaged := errors.AsType[*wal.CorruptionError](err); !damaged || l.isAlone() {
 		return err
@@ -161,8 +162,8 @@ func (l *Manager) handleLogFailure(ctx context.Context, err error) error {
 	return l.rejoinAsNew(ctx)
 }
 
-// RejoinsFor ends the node if a replica cannot be loaded for want of sound files that others may
-// have. It returns false if that is not so.
+// RejoinsFor makes the node exit to rejoin if a replica failed to load because of corrupt or
+// missing files that other nodes may have. It reports whether it did.
 func (l *Manager) RejoinsFor(id raft.Stored, err error) bool {
 	if !replica.IsCorrupt(err) || l.isAlone() {
 		return false

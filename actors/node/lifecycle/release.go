@@ -17,9 +17,9 @@ import (
 	"chronik/wal/vfs"
 )
 
-// TransferLeaders hands the leadership of this node's shards to others.
+// TransferLeaders moves the leadership of this node's shards to other nodes.
 func (l *Manager) TransferLeaders(ctx context.Context) error {
-	if l.stale.over.Load() { // its Raft speaks to nobody any more
+	if l.stale.over.Load() { // it no longer exchanges Raft messages
 		return nil
 	}
 	if l.Host.TransferLeaders(ctx) != nil {
@@ -28,13 +28,13 @@ func (l *Manager) TransferLeaders(ctx context.Context) error {
 	return nil
 }
 
-// Of two nodes neither can do anything alone while both vote. So one that is stopped in good
-// order first gives up its votes: it asks the other to take its replicas out of Raft (see
-// placement.Releases), which both have to agree to, so that the one that stays has all there is.
-// The metadata follow, and list new replicas for the node, with which it gets its votes back
-// once it has returned.
+// In a two-node cluster, neither node has a quorum alone. A node that shuts down gracefully
+// therefore first releases its votes: it asks the other node to remove its replicas from Raft (see
+// placement.Releases). Both must commit that change, so the remaining node has all data. The
+// metadata then lists new replicas for the stopped node, through which it regains its votes when it
+// returns.
 
-// methodRelease asks a node to go on without the caller.
+// methodRelease asks a node to continue without the caller.
 const methodRelease = "cluster.release"
 
 type releaseRequest struct {
@@ -47,13 +47,13 @@ type releaseResponse struct {
 }
 
 const (
-	// releaseShare is the part of a stop's time that its votes may take, in eighths.
+	// releaseShare is the share of the shutdown timeout for releasing votes, in eighths.
 	releaseShare = 5
 	releasePause = 20 * time.Millisecond
 )
 
-// ReleaseVotes has the other one of two nodes go on alone. If that is not there, or stops as
-// well, everything stays as it is: both will be needed.
+// ReleaseVotes lets the other node of a two-node cluster continue alone. If that node is down or
+// also stopping, nothing changes and both are needed for a quorum.
 func (l *Manager) ReleaseVotes(ctx context.Context) error {
 	image := l.Image.Load()
 	if l.Failed() || l.stale.over.Load() || image == nil || !placement.Releases(image) {
@@ -85,11 +85,11 @@ func (l *Manager) ReleaseVotes(ctx context.Context) error {
 			return nil
 		}
 		l.transferShards(ctx, image, resp.Votes, other.ID)
-		_ = l.Pause(ctx, releasePause) // the next call ends with ctx
+		_ = l.Pause(ctx, releasePause) // the next call fails if ctx is done
 	}
 }
 
-// transferShards gives away what this node leads of some shards, or leads again.
+// transferShards transfers the leadership of those shards that this node still, or again, leads.
 func (l *Manager) transferShards(ctx context.Context, image *metafsm.Image, shards []uint64, to int32) {
 	for _, id := range shards {
 		s := image.Shard(id)
@@ -97,13 +97,13 @@ func (l *Manager) transferShards(ctx context.Context, image *metafsm.Image, shar
 			continue
 		}
 		if r, ok := s.Replica(to); ok {
-			_ = l.Raft.TransferLeadership(ctx, id, r.ReplicaID) // found out by the next answer
+			_ = l.Raft.TransferLeadership(ctx, id, r.ReplicaID) // the next response shows the result
 		}
 	}
 }
 
-// release answers a node that is about to stop. The actor that keeps memberships does the
-// work where this node leads.
+// release responds to a node that is about to stop. The membership actor removes its replicas from
+// the shards that this node leads.
 func (l *Manager) release(req *releaseRequest) (*releaseResponse, error) {
 	resp := &releaseResponse{}
 	image := l.Image.Load()
@@ -121,14 +121,15 @@ func (l *Manager) release(req *releaseRequest) (*releaseResponse, error) {
 	return resp, nil
 }
 
-// parting is a node that has asked to be let go, until it is started again.
+// parting is a node that has asked to release its votes and has not restarted since.
 type parting struct {
 	node      int32
 	bootEpoch uint64
 }
 
-// IsParting asks gossip, which meets the next process of a node before that takes part in Raft. If
-// the stop came too early for the votes, the shards have a leader again only by that.
+// IsParting reports whether a node is releasing its votes. It consults gossip, which sees a
+// restarted process before that process takes part in Raft. If the node stopped before its votes
+// were released, the shards regain a leader only this way.
 func (l *Manager) IsParting(node int32) bool {
 	p, n := l.parting.Load(), l.Image.Load().Broker(node)
 	if p == nil || p.node != node || n == nil {

@@ -12,8 +12,7 @@ import (
 	"chronik/actors/peers/discovery"
 )
 
-// methodRemoved asks if a broker id was given and is taken by nobody now, and
-// the same of a replica of the metadata.
+// methodRemoved asks whether a broker id or a metadata replica was removed from the cluster.
 const methodRemoved = "cluster.removed"
 
 type removedRequest struct {
@@ -23,16 +22,16 @@ type removedRequest struct {
 
 type removedResponse struct {
 	Removed    bool `msgpack:"removed"`
-	Superseded bool `msgpack:"superseded"` // the node is a member, its replica of the metadata is not
+	Superseded bool `msgpack:"superseded"` // the node is a member, but its metadata replica was removed
 }
 
-// ErrSuperseded ends a node whose copy of the metadata is not one any more: it was
-// away for so long that another one votes in its place, or the metadata were
-// recovered from another node. The next start gets a new copy.
+// ErrSuperseded is the exit reason of a node whose metadata replica was removed: the node was down
+// so long that another one took its vote, or the metadata was recovered from another node. The next
+// start gets a new replica.
 var ErrSuperseded = errors.New("this node's metadata replica was removed from the cluster; restart the node to get a new one")
 
-// checkMembership gets a new replica of the metadata if the cluster goes on without this
-// node's. Who cannot be asked is not: a start must not hang on it.
+// checkMembership rejoins if the Raft state is lost, and requests a new metadata replica if the
+// local one was removed. It skips unreachable peers so that startup cannot hang on them.
 func (l *Manager) checkMembership(ctx context.Context) error {
 	if l.ClusterID() == "" {
 		return nil
@@ -61,10 +60,9 @@ func (l *Manager) checkMembership(ctx context.Context) error {
 	return nil
 }
 
-// askRemoved asks the live nodes whether this one was removed while it was away, or
-// its replica of the metadata was: it would wait for a leader for ever, or find one
-// among others of which that is true. It returns core.ErrRemoved or ErrSuperseded and
-// who told, and nil if nobody says so.
+// askRemoved asks the live nodes whether this node or its metadata replica was removed while it was
+// down. Such a node would wait for a leader indefinitely, or elect one among other removed nodes.
+// It returns core.ErrRemoved or ErrSuperseded with the peer that reported it, or a nil error.
 func (l *Manager) askRemoved(ctx context.Context) (peer string, err error) {
 	ctx, cancel := l.Work.Within(ctx, core.AnswerTimeout)
 	defer cancel()
@@ -79,14 +77,14 @@ func (l *Manager) askRemoved(ctx context.Context) (peer string, err error) {
 	return peer, err
 }
 
-// others returns the live nodes of the cluster but this one.
+// others returns the other live nodes of the cluster.
 func (l *Manager) others() []discovery.Entry {
 	return slices.DeleteFunc(slices.Clone(l.Peers.View().Nodes), func(e discovery.Entry) bool {
 		return e.Self || e.State != discovery.Alive || e.ClusterID != l.ClusterID()
 	})
 }
 
-// askRemovedAt is standing as one node sees it.
+// askRemovedAt is askRemoved for one peer.
 func (l *Manager) askRemovedAt(ctx context.Context, peer string) error {
 	if l.ID() == 0 {
 		return nil
@@ -95,7 +93,7 @@ func (l *Manager) askRemovedAt(ctx context.Context, peer string) error {
 	var resp removedResponse
 	switch err := l.Call(ctx, peer, methodRemoved, req, &resp); {
 	case err != nil:
-		return nil //nolint:nilerr // who does not tell says nothing against it
+		return nil // no response is no evidence of removal
 	case resp.Removed:
 		return core.ErrRemoved
 	case resp.Superseded:
@@ -104,12 +102,11 @@ func (l *Manager) askRemovedAt(ctx context.Context, peer string) error {
 	return nil
 }
 
-// CheckRemoval asks all nodes while the metadata have no leader as this one sees
-// it: its replica may have been removed under its feet, and nobody speaks to such a
-// one any more. It does not wait for the answers.
+// CheckRemoval is called while the local metadata replica has no leader. The replica may have been
+// removed, and then receives no Raft messages, so all peers are asked. It does not block.
 func (l *Manager) CheckRemoval() {
 	if !l.Ready.Load() {
-		return // a start asks by itself
+		return // startup does its own check
 	}
 	l.Work.Go("standing", func() {
 		if _, err := l.askRemoved(context.Background()); err != nil {
@@ -118,12 +115,11 @@ func (l *Manager) CheckRemoval() {
 	})
 }
 
-// removalPause is the time between two questions of a node that has no vote in the metadata.
+// removalPause is the time between the checks of a node that is not a metadata voter.
 const removalPause = 2 * time.Second
 
-// WatchRemoval has the other nodes asked in turn as long as this one has no vote in the metadata.
-// Raft lets such a replica keep its leader however long that is silent: if it has missed its own
-// removal, nothing else would tell.
+// WatchRemoval polls the peers in turn while this node is not a metadata voter. A non-voter never
+// times out its leader, so it has no other way to notice that it missed its own removal.
 func (l *Manager) WatchRemoval() {
 	votes := func() bool { return l.Raft.Voters(core.MetaShard)[l.MetaReplica()] != "" }
 	if votes() {
@@ -138,8 +134,8 @@ func (l *Manager) WatchRemoval() {
 	})
 }
 
-// exitIfRemoved ends the node if a peer knows that the cluster has gone on without it: its
-// copy of the metadata never changes then.
+// exitIfRemoved makes the node exit if peer reports its removal. Its metadata replica would never
+// be updated again.
 func (l *Manager) exitIfRemoved(peer string) {
 	ctx, cancel := l.Work.Within(l.Living, core.AnswerTimeout)
 	defer cancel()
@@ -148,8 +144,8 @@ func (l *Manager) exitIfRemoved(peer string) {
 	}
 }
 
-// answerRemoved says nothing against a node that this one has not heard of yet: ids are not
-// given twice.
+// answerRemoved reports only ids that were assigned and are now gone, not ids that this node has
+// yet to learn of. Ids are never reused.
 func (l *Manager) answerRemoved(req *removedRequest) (*removedResponse, error) {
 	image := l.Image.Load()
 	return &removedResponse{

@@ -17,22 +17,21 @@ import (
 // member counts as a different node, even without a link to it.
 const rivalAfter = 30 * time.Second
 
-// inheritMax is how long a node that has taken a place waits for the others to be complete.
+// inheritMax bounds how long a replacement node waits for the cluster to be complete.
 const inheritMax = 10 * time.Minute
 
-// replacement takes the place of a member, step by step, until nothing is left of it in the
-// cluster. The steps are those of 'chronik cluster remove'; each looks at what there is, so
-// that it does not matter where the last start has ended.
+// replacement removes a node's previous incarnation from the cluster, with the steps of 'chronik
+// cluster remove'. Each step works from the current metadata, so it can resume after a crash.
 type replacement struct {
 	*Manager
 	former datadir.Former
 	shared bool // a running member has this node's name, so the name identifies no predecessor
 	began  time.Time
-	last   string // what was logged
+	last   string // last reason logged
 }
 
-// ReplacePredecessor takes the place of the node's former self, if it has one, and the node's own if it had
-// given up its votes.
+// ReplacePredecessor removes the node's previous incarnation, if it has one. If the node released
+// its votes at shutdown, it restores the node's share of leaders instead.
 func (l *Manager) ReplacePredecessor() {
 	ctx := l.Living
 	s := &replacement{Manager: l, began: l.Work.Now()}
@@ -71,7 +70,7 @@ func (l *Manager) ReplacePredecessor() {
 	}
 }
 
-// waits logs why there is no next step, once.
+// waits logs why the replacement is blocked, once per reason.
 func (s *replacement) waits(reason string) {
 	if reason != s.last {
 		s.last = reason
@@ -79,7 +78,7 @@ func (s *replacement) waits(reason string) {
 	}
 }
 
-// step takes the next step and tells if there is none.
+// step takes the next step and reports whether the replacement is complete.
 func (s *replacement) step(ctx context.Context) (done bool, err error) {
 	ctx, cancel := s.Work.Within(ctx, changes.Timeout)
 	defer cancel()
@@ -90,7 +89,7 @@ func (s *replacement) step(ctx context.Context) (done bool, err error) {
 	old := s.predecessor(image)
 	switch {
 	case old == nil && s.former.Name == "":
-		return true, nil // it is new
+		return true, nil // the node is new
 	case old == nil:
 		return s.balanceLeaders(ctx, image)
 	}
@@ -119,7 +118,7 @@ func (s *replacement) step(ctx context.Context) (done bool, err error) {
 	return false, nil
 }
 
-// regainLeadership gives the node its share of leaders once it votes in its shards again.
+// regainLeadership restores the node's share of leaders once it votes in its shards again.
 func (s *replacement) regainLeadership(ctx context.Context) (done bool, err error) {
 	image, votes := s.Image.Load(), 0
 	for _, shard := range image.Shards() {
@@ -140,9 +139,9 @@ func (s *replacement) regainLeadership(ctx context.Context) (done bool, err erro
 	return s.balanceLeaders(ctx, image)
 }
 
-// predecessor returns the member whose place the node is to take, nil if there is none (any
-// more). Whoever had the node's name before is one, too: a node that has its disk replaced
-// is started as it was, and one that had begun to take a place may have lost its disk again.
+// predecessor returns the member that this node must replace, or nil. An older member with the same
+// display name also counts: a node with a replaced disk restarts with its old settings, and a node
+// may lose its disk again during a replacement.
 func (s *replacement) predecessor(image *metafsm.Image) *metafsm.Broker {
 	if old := image.BrokerByName(s.former.Name); old != nil {
 		return old
@@ -152,7 +151,7 @@ func (s *replacement) predecessor(image *metafsm.Image) *metafsm.Broker {
 	}
 	for _, other := range image.Brokers() {
 		name := s.DisplayName()
-		if other.Label == "" { // it may have had one that the metadata could not hold yet
+		if other.Label == "" { // the feature level may not have allowed storing its name
 			name = core.HostPort(s.Listeners[0])
 		}
 		if other.ID < s.ID() && core.LabelOf(other) == name {
@@ -191,9 +190,9 @@ func (s *replacement) rival(members []*metafsm.Broker) (rival *metafsm.Broker, a
 	return nil, absent
 }
 
-// balanceLeaders gives the node its share of leaders: those of its former self went to the others. It is
-// done when nothing is on its way any more that would leave them uneven, as where another node
-// takes a place at the same time, or is away for a moment.
+// balanceLeaders gives the node the share of leaders that its predecessor lost to other nodes. It
+// is done only when the cluster is complete or inheritMax has passed, because a concurrent
+// replacement or a brief outage would leave the leaders unbalanced.
 func (s *replacement) balanceLeaders(ctx context.Context, image *metafsm.Image) (done bool, err error) {
 	if err := s.Changes.Prefer(ctx, image); err != nil {
 		return false, err
@@ -201,7 +200,8 @@ func (s *replacement) balanceLeaders(ctx context.Context, image *metafsm.Image) 
 	return isComplete(image) || s.Since(s.began) > inheritMax, nil
 }
 
-// isComplete tells if all nodes are there, and all replicas of clients' data vote.
+// isComplete reports whether no node is fenced and all replicas outside the metadata shard are
+// voters.
 func isComplete(image *metafsm.Image) bool {
 	return !slices.ContainsFunc(image.Brokers(), func(b *metafsm.Broker) bool { return b.Fenced }) &&
 		!slices.ContainsFunc(image.Shards(), func(s *metafsm.Shard) bool {

@@ -6,24 +6,24 @@ import (
 	"chronik/cluster/raft"
 )
 
-// Until a node is registered, its metadata may be older than its start, and name members that
-// were removed since: it was away, or ended before it had saved what it knew, or a new copy of the
-// metadata begins with their history.
+// Until a node has registered, its image may be outdated and list replicas that were removed since:
+// the node was down, crashed before saving the image, or is replaying history into a new metadata
+// replica.
 
-// isMember tells if a local replica may be started. One that has a log goes on from there,
-// however old the metadata are: Raft tells it what it has missed. One without a log has
-// never run here, or has been removed, and must not begin anew: as a founder of its shard it
-// would vote with nothing. Only present metadata tell which, so it waits for them.
+// isMember reports whether a local replica may be started. A replica with a log always may, because
+// Raft sends it what it missed. One without a log has either never run here or was removed. A
+// removed one must not restart: as an initial member of its shard it would vote with an empty log.
+// Only a current image distinguishes the two, so isMember waits for one.
 func (l *Manager) isMember(id raft.Stored) (bool, error) {
 	stored, err := l.Raft.Stored()
 	if err != nil || slices.Contains(stored, id) {
 		return err == nil, err
 	}
-	return l.Work.Await(l.Living, l.present) == nil && !l.isStray(l.Image.Load(), id), nil // or the start has failed
+	return l.Work.Await(l.Living, l.present) == nil && !l.isStray(l.Image.Load(), id), nil // Await fails if startup failed
 }
 
-// MayBegin tells if a replica may be started, which gets the files of the node's former one if
-// it is new.
+// MayBegin reports whether a replica may be started. A fresh replica inherits the files of the
+// node's previous replica.
 func (l *Manager) MayBegin(id raft.Stored, fresh bool) (bool, error) {
 	may, err := l.isMember(id)
 	if may && fresh {

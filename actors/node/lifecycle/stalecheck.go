@@ -14,57 +14,57 @@ import (
 	"chronik/cluster/raft"
 )
 
-// A data directory that is older as a whole, as one from a backup, fits together. Only the
-// others can tell: the metadata know the last start of each node, and nodes remember what
-// the replicas of others have told them. So a node that starts exchanges nothing of Raft with
-// a peer before that one has said what it knows: it takes part in nothing with one that knows
-// better, and what a peer remembers is from before this start.
+// An outdated data directory, such as a restored backup, is consistent in itself. Only peers can
+// detect it: the metadata records each node's last start, and nodes remember the log positions that
+// peers acknowledged. A starting node therefore exchanges no Raft messages with a peer until that
+// peer has answered this check. It never joins a quorum with a peer that knows better, and the
+// peer's positions date from before this start.
 
-// methodStaleCheck asks another node if it knows more of the caller than the caller does.
+// methodStaleCheck asks a peer whether it knows of a later state of the caller.
 const methodStaleCheck = "cluster.recall"
 
 type staleRequest struct {
-	LastBoot  uint64          `msgpack:"last_boot"` // boot epoch of the start before the present one
+	LastBoot  uint64          `msgpack:"last_boot"` // boot epoch of the previous start
 	BootEpoch uint64          `msgpack:"boot_epoch"`
 	Positions []raft.Position `msgpack:"positions"`
 }
 
 type staleResponse struct {
-	Later     bool            `msgpack:"later"`  // it has yet to read what it knows
-	Booted    uint64          `msgpack:"booted"` // a later start that it knows of, 0 for none
+	Later     bool            `msgpack:"later"`  // the peer has not loaded its state yet; retry
+	Booted    uint64          `msgpack:"booted"` // boot epoch of a later start, or 0
 	Forgotten []raft.Position `msgpack:"forgotten"`
 }
 
-// staleCheck is what a node asks the others when it starts.
+// staleCheck is the state of the check for an outdated data directory.
 type staleCheck struct {
 	mu      sync.Mutex    // guards request, and that a peer is asked once
 	request *staleRequest // nil until the log is open
-	heard   sync.Map      // peers that were asked: name to whether it has answered
+	heard   sync.Map      // name of each peer asked, to whether it has answered
 	over    atomic.Bool
 
-	parted  chan struct{} // of 1: a node was lost
+	parted  chan struct{} // capacity 1: a peer disconnected
 	keeping sync.Mutex    // guards kept
 	kept    []raft.Promise
 }
 
-// Cleared tells if a peer has said what it knows, and nobody anything against this node. Once
-// somebody has, this node does not help those either who do not know it: together they could
-// be a majority that lacks what was acknowledged. Raft speaks only with those.
+// Cleared reports whether Raft messages may be exchanged with peer: the peer has answered the
+// check, and no peer has found this node outdated. After such a finding all peers are blocked,
+// because with the unaware ones this node could form a majority that lacks acknowledged entries.
 func (l *Manager) Cleared(peer string) bool {
 	r := &l.stale
 	answered, _ := r.heard.Load(peer)
 	return answered == true && !r.over.Load()
 }
 
-// lostStateError ends a node that runs on an older copy of its data. Its next start joins
-// the cluster anew.
+// lostStateError is the exit reason of a node that runs on outdated data. Its next start rejoins as
+// a new member.
 type lostStateError struct{ what string }
 
 func (e *lostStateError) Error() string {
 	return "local Raft state is lost: " + e.what + "; restart the node to rejoin as a new member"
 }
 
-// Is makes it one of the errors after which a node is started again.
+// Is matches [ErrSuperseded], so that the node is restarted.
 func (e *lostStateError) Is(target error) bool { return target == ErrSuperseded }
 
 func isLostState(err error) bool {
@@ -72,15 +72,15 @@ func isLostState(err error) bool {
 	return ok
 }
 
-// ReplicaLostEntries is called on a link's goroutine when a heartbeat shows it. The log is that
-// of all replicas, so none of them can be trusted.
+// ReplicaLostEntries is called on a link's goroutine when a heartbeat shows that a replica lacks
+// entries it had acknowledged. All replicas share the log, so none can be trusted.
 func (l *Manager) ReplicaLostEntries(shardID uint64) {
 	l.Work.Go("forgot", func() {
 		l.markStateLost(fmt.Sprintf("the local replica of shard %d lacks entries that it had acknowledged to its leader", shardID))
 	})
 }
 
-// startStaleCheck begins to ask the others. The log is open and no replica runs yet.
+// startStaleCheck starts asking the peers. The log is open and no replica is running yet.
 func (l *Manager) startStaleCheck() error {
 	states, err := l.Log.States()
 	if err != nil {
@@ -100,8 +100,8 @@ func (l *Manager) startStaleCheck() error {
 	return nil
 }
 
-// checkWithPeer asks a peer, once, until it answers or is not reached any more. It is called when a
-// peer is reached, and does not wait.
+// checkWithPeer starts the check with a connected peer, at most once, and retries until the peer
+// answers or disconnects. It does not block.
 func (l *Manager) checkWithPeer(peer string) {
 	l.stale.mu.Lock()
 	defer l.stale.mu.Unlock()
@@ -120,27 +120,28 @@ func (l *Manager) checkWithPeer(peer string) {
 	})
 }
 
-// dropIfUnlinked tells if a peer is not reached: it may never come back, and is asked anew if it does.
+// dropIfUnlinked reports whether a peer is disconnected. The peer may never return; if it does, it
+// is asked again.
 func (l *Manager) dropIfUnlinked(peer string) bool {
 	l.stale.mu.Lock()
 	defer l.stale.mu.Unlock()
 	gone := !l.IsLinked(peer)
 	if gone {
-		l.stale.heard.Delete(peer) // before it can be reached again
+		l.stale.heard.Delete(peer) // before it can reconnect
 	}
 	return gone
 }
 
 const staleCheckPause = 100 * time.Millisecond
 
-// checkOnce asks a peer once and tells if it has answered.
+// checkOnce asks a peer once and reports whether it answered.
 func (l *Manager) checkOnce(peer string) bool {
 	var resp staleResponse
 	err := l.CallWithin(l.Living, core.CallTimeout, peer, methodStaleCheck, l.stale.request, &resp)
 	switch {
 	case errors.Is(err, link.ErrUnreachable), errors.Is(err, link.ErrUnknownOutcome), resp.Later:
 		return false
-	case err != nil: // of an older version, which knows nothing
+	case err != nil: // an older version, which keeps no positions
 	case resp.Booted != 0:
 		l.markStateLost(fmt.Sprintf("the data directory is an older copy: the cluster knows of a later start of this node, at %s UTC", time.UnixMilli(int64(resp.Booted)).UTC().Format(time.DateTime)))
 		return true
@@ -154,12 +155,12 @@ func (l *Manager) checkOnce(peer string) bool {
 	return true
 }
 
-// markStateLost notes for good that the node has lost some of what it must remember, and ends it.
+// markStateLost durably records that Raft state is lost and makes the node exit.
 func (l *Manager) markStateLost(what string) {
 	l.exitToRejoin(what, func(id *datadir.Identity) { id.Lost = what })
 }
 
-// exitToRejoin ends a node that has lost something, once it has noted what its next start must know.
+// exitToRejoin records what the next start must know and makes the node exit.
 func (l *Manager) exitToRejoin(what string, note func(*datadir.Identity)) {
 	l.stale.over.Store(true)
 	l.EndAfter(&lostStateError{what}, func() {
@@ -170,12 +171,12 @@ func (l *Manager) exitToRejoin(what string, note func(*datadir.Identity)) {
 	})
 }
 
-// answerStaleCheck tells a node that starts what this one knows of it.
+// answerStaleCheck returns what this node knows about a starting peer.
 func (l *Manager) answerStaleCheck(_ context.Context, peer string, req *staleRequest) (*staleResponse, error) {
 	if l.lost.Load() != nil {
-		return &staleResponse{}, nil // it knows nothing any more
+		return &staleResponse{}, nil // this node has lost its own state
 	}
-	l.lostState.Delete(peer) // what it had lost was put back
+	l.lostState.Delete(peer) // its lost state was restored
 	image := l.Image.Load()
 	if image == nil {
 		return &staleResponse{Later: true}, nil

@@ -18,8 +18,8 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// Cluster describes the cluster. What only leaders know is asked of them;
-// who does not answer within a second is named in the notes.
+// Cluster describes the cluster, with replication progress from the shard leaders. Nodes that do
+// not respond within a second are named in the notes.
 func (x *Monitor) Cluster(ctx context.Context) (*adminapi.Cluster, error) {
 	image, err := x.Served()
 	if err != nil {
@@ -62,8 +62,8 @@ func (x *Monitor) Cluster(ctx context.Context) (*adminapi.Cluster, error) {
 	return c, nil
 }
 
-// addFills says of a shard's replicas how far the copies for them are, and by
-// their pace so far when they are there.
+// addFills adds the progress of snapshot transfers to a shard's replicas, with an ETA based on the
+// rate so far.
 func addFills(s *adminapi.Shard, fills map[raft.Stored]raft.SnapshotProgress, now time.Time) {
 	for i := range s.Replicas {
 		f, ok := fills[raft.Stored{ShardID: s.ID, ReplicaID: s.Replicas[i].Replica}]
@@ -139,7 +139,7 @@ func (x *Monitor) shardStatus(image *metafsm.Image, s *metafsm.Shard, p progress
 			lag := p.Last - min(p.Last, rp.Match)
 			ar.MatchIndex, ar.LagEntries, ar.InSync = &rp.Match, &lag, &rp.InSync
 			if rp.Match == 0 {
-				ar.MatchIndex, ar.LagEntries = nil, nil // it has told nothing in this term
+				ar.MatchIndex, ar.LagEntries = nil, nil // no acknowledgment in this term
 			}
 		}
 		out.Replicas = append(out.Replicas, ar)
@@ -171,8 +171,8 @@ func moveStatus(image *metafsm.Image, m *metafsm.Move, known map[uint64]mover.St
 	return out
 }
 
-// lostQuorum says in a sentence which nodes are needed, how the rest can go on without them
-// and what that loses, empty if every shard has a majority. c is what this node sees.
+// lostQuorum describes the shards without a quorum in c, this node's view: which nodes are needed,
+// how to recover without them, and what that loses. It returns "" if there are none.
 func (x *Monitor) lostQuorum(image *metafsm.Image, c *adminapi.Cluster) string {
 	there := make(map[int32]bool)
 	for i := range c.Nodes {
@@ -204,10 +204,10 @@ func (x *Monitor) lostQuorum(image *metafsm.Image, c *adminapi.Cluster) string {
 	return fmt.Sprintf("shards %s have no quorum and reject writes until %s; %s", core.IDs(shards), until, x.RecoveryAdvice(x.Dir.Path))
 }
 
-// fullDisk says to people what is wrong and what helps.
+// fullDisk describes a full disk and the remedies.
 const fullDisk = "the disk is full or nearly full, so writes are rejected: delete topics or records, shorten retention, or add disk space; writes then resume automatically"
 
-// fullDisks says which nodes have one.
+// fullDisks returns one problem line per node with a full disk.
 func fullDisks(image *metafsm.Image, nodes []int32) []string {
 	out := []string{}
 	for _, node := range slices.Sorted(slices.Values(nodes)) {

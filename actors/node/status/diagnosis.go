@@ -16,7 +16,7 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// Diagnosis answers who asks what is wrong.
+// Diagnosis returns the node's current health findings.
 func (x *Monitor) Diagnosis() (*adminapi.Diagnosis, error) {
 	last := x.last.Load()
 	switch {
@@ -51,8 +51,8 @@ func (x *Monitor) peers(image *metafsm.Image) []adminapi.Peer {
 	return out
 }
 
-// addAffected names the topics of a finding's shard, and the groups that have their
-// coordinator in what it names.
+// addAffected adds the topics in a finding's shards, and the groups whose coordinators are in the
+// affected partitions.
 func (x *Monitor) addAffected(image *metafsm.Image, f *adminapi.Finding) {
 	f.Topics, f.Groups = slices.Clone(f.Topics), slices.Clone(f.Groups)
 	if shards := slices.DeleteFunc(append([]uint64{f.Shard}, f.Shards...), func(id uint64) bool { return image.Shard(id) == nil }); len(shards) > 0 {
@@ -97,7 +97,7 @@ func topicsOf(image *metafsm.Image, shards []uint64) []adminapi.TopicPartitions 
 	return out
 }
 
-// actorState looks into an actor, if it still does not get on.
+// actorState returns an actor's mailbox and stack, if it is still backlogged.
 func (x *Monitor) actorState(name string) *adminapi.ActorState {
 	for _, a := range x.System.Backlogs(doctor.HotAfter) {
 		if a.Ref.Name() != name {

@@ -1,3 +1,4 @@
-// Package status gathers what people and monitors are told of a node and its cluster. It looks at
-// the node each second and has package doctor judge that; all else it looks up when somebody asks.
+// Package status reports the health of a node and its cluster: readiness, findings, cluster status,
+// traffic, consumer lag and the related metrics. It collects facts every second for package doctor
+// to evaluate, and gathers most other data on request.
 package status

@@ -13,7 +13,7 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// facts looks at the node. Nothing in it waits for an actor or another node.
+// facts collects the node's health facts. It never waits for an actor or a peer.
 func (x *Monitor) facts() *doctor.Facts {
 	f := &doctor.Facts{
 		Now: x.Work.Now(), Disk: x.diskFacts(), Groups: x.groupFacts(), Unready: x.unready(), Node: x.ID(), WithoutThem: x.RecoveryAdvice(x.Dir.Path),
@@ -53,8 +53,8 @@ func (x *Monitor) facts() *doctor.Facts {
 	return f
 }
 
-// diskFacts returns the mean fsync since the last look, or the last one's as long as there
-// is none.
+// diskFacts reports the mean fsync time since the last check, or the previous value if there was no
+// fsync.
 func (x *Monitor) diskFacts() doctor.Disk {
 	st, now := x.Log.Stats(), x.Work.Now()
 	probing, probed := x.probe.look(now)
@@ -76,8 +76,8 @@ func (x *Monitor) diskFacts() doctor.Disk {
 	return doctor.Disk{Full: x.DiskFull(), Fsync: x.fsync, Writing: max(st.Writing, probing)}
 }
 
-// groupFacts compares what groups have committed with the ends of the partitions
-// that are hosted here; of others nothing is known.
+// groupFacts compares the groups' committed offsets with the ends of the partitions hosted here.
+// Other partitions are not checked.
 func (x *Monitor) groupFacts() (out []doctor.Group) {
 	x.mu.Lock()
 	all := slices.Concat(slices.Collect(maps.Values(x.standings))...)
@@ -109,7 +109,7 @@ func (x *Monitor) endOf(image *metafsm.Image, tp groupfsm.TopicPartition) (int64
 	return h.Log().View().HighWatermark(), true
 }
 
-// clockFacts compares the clocks and tells what is wrong with the machine's.
+// clockFacts compares the system clock with the peers' clocks and reports a jump.
 func (x *Monitor) clockFacts() doctor.Clock {
 	x.Clock.Check(x.Living, len(x.Image.Load().Brokers()))
 	if j := x.Clock.Jump(); j != nil {
@@ -118,7 +118,7 @@ func (x *Monitor) clockFacts() doctor.Clock {
 	return doctor.Clock{}
 }
 
-// delayOf returns how long what this node leads has to wait for it.
+// delayOf returns the delay that this node adds to the shards it leads.
 func delayOf(f *doctor.Facts) time.Duration {
 	delay := max(f.Disk.Fsync, f.Disk.Writing, f.Unready)
 	if f.Disk.Full {
@@ -132,11 +132,11 @@ func delayOf(f *doctor.Facts) time.Duration {
 	return delay
 }
 
-// leading are the classes of actors without which a node leads badly.
+// leading are the actor classes whose backlog degrades a leader.
 var leading = []string{"commit", "partition", "coordinator", "metadata", "replicas"}
 
-// unready returns how long a shard has been led here without being ready to serve, the
-// longest. Only the examiner calls it.
+// unready returns the longest time for which a shard has been led here without being ready. Only
+// the monitor's job calls it.
 func (x *Monitor) unready() (longest time.Duration) {
 	now := x.Work.Now()
 	since := make(map[uint64]time.Time)
@@ -154,6 +154,6 @@ func (x *Monitor) unready() (longest time.Duration) {
 	return longest
 }
 
-// fullDelay is how long what a node with a full disk leads counts as waiting for it: any
-// node with room serves better.
+// fullDelay is the delay that a node with a full disk reports, so that any node with free space is
+// a better leader.
 const fullDelay = time.Hour

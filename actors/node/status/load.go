@@ -16,12 +16,11 @@ import (
 )
 
 const (
-	// loadTimeout is how long who looks waits for what the node has to look up. After it
-	// there is what was seen last.
+	// loadTimeout is how long a caller waits for a fresh sample before it gets the previous one.
 	loadTimeout = 200 * time.Millisecond
-	// coordinatorTimeout is how long coordinators may take to say how far groups are.
+	// coordinatorTimeout bounds the wait for the groups' offsets from the coordinators.
 	coordinatorTimeout = 2 * time.Second
-	// agesMax bounds the partitions whose oldest unread record is looked up in one go.
+	// agesMax bounds the partitions per sample whose oldest unread record is looked up.
 	agesMax = 10_000
 )
 
@@ -29,7 +28,7 @@ const (
 // only on request.
 type load struct {
 	mu      sync.Mutex
-	looking chan struct{} // closed when the look under way is over; nil for none
+	looking chan struct{} // closed when the sample in flight is done; nil if there is none
 	last    adminapi.Load
 	times   map[place]int64 // timestamps of the records that groups read next; owned by the running collection
 	traffic traffic
@@ -103,7 +102,7 @@ func (x *Monitor) topicLoads(image *metafsm.Image) []adminapi.TopicLoad {
 	return out
 }
 
-// positions asks the coordinators here how far their groups have read.
+// positions requests the groups' committed offsets from the local coordinators.
 func (x *Monitor) positions() (out []groupfsm.Position) {
 	refs := x.Groups.Refs()
 	var mu sync.Mutex // guards told
@@ -112,7 +111,7 @@ func (x *Monitor) positions() (out []groupfsm.Position) {
 		ref.Send(&groups.PositionsAsked{Reply: func(positions []groupfsm.Position) {
 			mu.Lock()
 			defer mu.Unlock()
-			if _, again := told[i]; !again { // one that fails may answer twice
+			if _, again := told[i]; !again { // a failing coordinator may reply twice
 				if told[i] = positions; len(told) == len(refs) {
 					close(all)
 				}
@@ -130,7 +129,7 @@ func (x *Monitor) positions() (out []groupfsm.Position) {
 	return out
 }
 
-// groupLags compares how far the groups have read with the ends of their partitions.
+// groupLags compares the groups' committed offsets with the ends of their partitions.
 func (x *Monitor) groupLags(image *metafsm.Image) []adminapi.GroupLag {
 	out := []adminapi.GroupLag{}
 	all := x.positions()
@@ -160,16 +159,16 @@ func (x *Monitor) groupLags(image *metafsm.Image) []adminapi.GroupLag {
 	return out
 }
 
-// tail is what follows a group's offset in a partition.
+// tail describes the records after a group's offset in a partition.
 type tail struct {
 	End   int64 `msgpack:"end"`
 	Milli int64 `msgpack:"milli"` // timestamp of the next record, -1 if it is not known or there is none
 }
 
 const (
-	// methodTails asks for the ends of partitions, and how old their records at some offsets are.
+	// methodTails requests the end offsets of partitions and the timestamps at given offsets.
 	methodTails = "groups.tails"
-	// tailsTimeout is how long another node may take to answer.
+	// tailsTimeout bounds the wait for the peers' responses.
 	tailsTimeout = time.Second
 )
 
@@ -179,11 +178,11 @@ type tailsRequest struct {
 }
 
 type tailsResponse struct {
-	Tails []tail `msgpack:"tails"` // End is -1 for a partition that is not there
+	Tails []tail `msgpack:"tails"` // End is -1 for a partition that the node does not host
 }
 
-// tails returns what follows the groups' offsets. Partitions that are not hosted here are
-// asked for at their leaders; what nobody tells is left out.
+// tails returns the tail after each committed offset. It asks the leaders about partitions that are
+// not hosted here, and omits those without a response.
 func (x *Monitor) tails(image *metafsm.Image, all []groupfsm.Position) map[groupfsm.Commit]tail {
 	out := make(map[groupfsm.Commit]tail)
 	elsewhere, wanted := make(map[string]*tailsRequest), make(map[string][]groupfsm.Commit)
@@ -222,7 +221,7 @@ func (x *Monitor) tails(image *metafsm.Image, all []groupfsm.Position) map[group
 	for peer, req := range elsewhere {
 		var resp tailsResponse
 		if x.CallBulk(ctx, peer, methodTails, req, &resp) != nil || len(resp.Tails) != len(req.Partitions) {
-			continue // an older version, or it is away
+			continue // an older version, or the peer is down
 		}
 		for i, t := range resp.Tails {
 			if t.End >= 0 {
@@ -242,8 +241,8 @@ func (x *Monitor) ownTails(req *tailsRequest) (*tailsResponse, error) {
 	return resp, nil
 }
 
-// tailOf looks into a partition that is hosted here, and into the batch at an offset unless its
-// time is known, as long as the budget lasts.
+// tailOf returns the tail of a local partition. Unless times has the timestamp, it reads the batch
+// at the offset while the budget lasts.
 func (x *Monitor) tailOf(at place, times map[place]int64, budget *int) tail {
 	h := x.Table.Get(at.partition)
 	if h == nil || h.Log() == nil {
@@ -271,7 +270,7 @@ func (x *Monitor) tailOf(at place, times map[place]int64, budget *int) tail {
 	return out
 }
 
-// most returns the n elements that come first by an order, and how many are left out.
+// most returns the first n elements in the given order, and the number omitted.
 func most[T any](all []T, n int, order func(a, b T) int) ([]T, int) {
 	if len(all) <= n {
 		return all, 0

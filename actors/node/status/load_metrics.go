@@ -8,13 +8,13 @@ import (
 )
 
 const (
-	// seriesTopics is of how many topics a node tells the metrics: of those that most goes through.
+	// seriesTopics limits the topic metrics to the busiest topics.
 	seriesTopics = 1000
-	// seriesLags is of how many groups' topics it tells the lag: of those that are furthest behind.
+	// seriesLags limits the lag metrics to the group-topic pairs with the largest lag.
 	seriesLags = 1000
 )
 
-// loadMetrics shows what clients do here, by topic and group.
+// loadMetrics exports traffic by topic and lag by group.
 type loadMetrics struct {
 	x                                        *Monitor
 	recordsIn, bytesIn, recordsOut, bytesOut *prometheus.Desc
@@ -61,7 +61,7 @@ func (m *loadMetrics) Collect(ch chan<- prometheus.Metric) {
 		ch <- prometheus.MustNewConstMetric(m.size, prometheus.GaugeValue, float64(t.Bytes), t.Topic)
 	}
 	lags, fewerLags := most(now.Groups, seriesLags, further)
-	seen := make(map[string]bool) // two names may look alike; one metric twice would spoil all
+	seen := make(map[string]bool) // two names may give one label, and a duplicate fails the scrape
 	for i := range lags {
 		l := &lags[i]
 		name := labelText(l.Group)
@@ -79,7 +79,7 @@ func (m *loadMetrics) Collect(ch chan<- prometheus.Metric) {
 	ch <- prometheus.MustNewConstMetric(m.leftOut, prometheus.GaugeValue, float64(fewerLags), "groups")
 }
 
-// labelText returns a name that a client has chosen as a label, which has to be UTF-8.
+// labelText converts a client-chosen name to a label value, which must be valid UTF-8.
 func labelText(name string) string {
 	if utf8.ValidString(name) {
 		return name

@@ -25,10 +25,9 @@ import (
 )
 
 const (
-	// checkInterval is how often a node looks at itself.
+	// checkInterval is the time between health checks.
 	checkInterval = time.Second
-	// checkLimit is how old the last look may be; an older one means that the look
-	// itself hangs.
+	// checkLimit is the age of the last result beyond which the check itself counts as stuck.
 	checkLimit = 10 * time.Second
 	// maxAffected bounds the topics and the groups that a finding names.
 	maxAffected = 100
@@ -68,8 +67,8 @@ type Deps struct {
 	Predecessor func(*metafsm.Image) *metafsm.Broker
 }
 
-// Monitor looks at a node, beside its actors: one of them could be stuck like those that it is
-// to find.
+// Monitor checks a node's health. It runs outside the actor system, because an actor could get
+// stuck like the ones that it must detect.
 type Monitor struct {
 	Deps
 	more func(*doctor.Facts)
@@ -80,14 +79,14 @@ type Monitor struct {
 	synced time.Duration
 	probe  probe
 
-	load    load // what clients do, for those who look
+	load    load // client traffic and consumer lag
 	txns    txnWatch
 	givenUp givenUp
 
 	hung     []doctor.Transaction // as of searched
 	searched time.Time
 
-	unserved map[uint64]time.Time // since when shards are led here that do not serve
+	unserved map[uint64]time.Time // since when each shard has been led here without being ready
 
 	lagging  atomic.Pointer[[]string] // why the node has not caught up; nil once it has
 	electing elections
@@ -97,8 +96,7 @@ type Monitor struct {
 	standings map[int32][]groupfsm.Standing // by partition of __consumer_offsets
 }
 
-// New returns a node's examiner, which answers those of others from now on. more adds the facts
-// of the node's clients.
+// New returns a Monitor and registers its peer methods. more adds facts about the node's clients.
 func New(deps Deps, more func(*doctor.Facts)) *Monitor {
 	x := &Monitor{Deps: deps, more: more, standings: make(map[int32][]groupfsm.Standing)}
 	x.measureTxns()
@@ -113,10 +111,10 @@ func New(deps Deps, more func(*doctor.Facts)) *Monitor {
 	return x
 }
 
-// Measure registers the metrics of what the node hosts.
+// Measure registers the replication and traffic metrics.
 func (x *Monitor) Measure() { x.Metrics.MustRegister(newReplication(x), newLoadMetrics(x)) }
 
-// Start has the node examined until it stops.
+// Start runs the health checks until the node stops.
 func (x *Monitor) Start() {
 	x.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: "chronik", Subsystem: "doctor", Name: "findings",
@@ -147,8 +145,8 @@ func (x *Monitor) Start() {
 	})
 }
 
-// Announcement is what each heartbeat to another node carries. A node that does not get on
-// with examining itself serves badly, whatever it found last.
+// Announcement returns the payload of each peer heartbeat. If the health check itself is stuck, the
+// node reports that as its delay, whatever the last result was.
 func (x *Monitor) Announcement() []byte {
 	if last := x.last.Load(); last != nil {
 		if late := x.Since(last.at) - checkInterval; late >= doctor.StuckAfter {
@@ -163,14 +161,14 @@ type checkResult struct {
 	findings []adminapi.Finding
 }
 
-// SetStandings is called on a coordinator's turn.
+// SetStandings records the state of a partition's groups. It is called on a coordinator's turn.
 func (x *Monitor) SetStandings(partition int32, groups []groupfsm.Standing) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.standings[partition] = groups
 }
 
-// found shows what this node finds wrong, by kind.
+// found exports the number of findings by kind.
 type found struct {
 	health *Monitor
 	kinds  *prometheus.Desc
@@ -192,7 +190,7 @@ func (f *found) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// logFindings logs what is new and what is over.
+// logFindings logs the findings that were raised or cleared since the last check.
 func (x *Monitor) logFindings(now []adminapi.Finding) {
 	var before []adminapi.Finding
 	if last := x.last.Load(); last != nil {

@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// methodOutlook asks a node what it finds wrong and what clients do there.
+	// methodOutlook requests a node's findings and traffic.
 	methodOutlook = "health.outlook"
-	// outlookMax bounds the topics and the groups' topics of which a node tells others.
+	// outlookMax bounds the topics and the group-topic pairs in an outlook.
 	outlookMax = 1000
 )
 
-// outlook is a node's part of an overview, as JSON: it only ever gets new fields.
+// outlook is a node's part of an overview. It is sent as JSON and may only gain fields.
 type outlook struct {
 	Diagnosis *adminapi.Diagnosis `json:"diagnosis"`
 	Load      adminapi.Load       `json:"load"`
@@ -37,7 +37,7 @@ func (x *Monitor) outlook() (*outlook, error) {
 	return &outlook{d, now}, nil
 }
 
-// Overview shows the cluster at a glance. Who does not answer within a second is named.
+// Overview summarizes the cluster. It names the nodes that do not respond within a second.
 func (x *Monitor) Overview(ctx context.Context) (*adminapi.Overview, error) {
 	own, err := x.outlook()
 	if err != nil {
@@ -45,7 +45,7 @@ func (x *Monitor) Overview(ctx context.Context) (*adminapi.Overview, error) {
 	}
 	out := &adminapi.Overview{Load: adminapi.Load{Groups: []adminapi.GroupLag{}}, Notes: []string{}}
 	all := []*outlook{own}
-	var mu sync.Mutex // guards both while the others are asked
+	var mu sync.Mutex // guards out, all and silent
 	asking, cancel := x.Work.Within(ctx, core.AnswerTimeout)
 	defer cancel()
 	silent, nodes := new(adminapi.Diagnosis), x.Image.Load().Brokers()

@@ -10,22 +10,22 @@ import (
 )
 
 const (
-	// probeEvery is how many looks a disk may be without an fsync before one is made to
-	// see how long it takes. If the last one was slow, one is made each time.
+	// probeEvery is the number of checks without an fsync after which a probe runs. After a slow
+	// fsync, every idle check runs one.
 	probeEvery = 5
 	probeFile  = "probe" // in the directory of the write-ahead log, which ignores it
 )
 
-// probe finds out how fast a disk is that nobody writes to: whom it would keep waiting
-// should not be the first to notice.
+// probe measures the fsync time of an idle disk, so that a slow disk is found before a client waits
+// for it.
 type probe struct {
-	idle  int // looks without an fsync
+	idle  int // checks without an fsync
 	began atomic.Pointer[time.Time]
-	took  atomic.Int64 // of the last one that has ended, until it was taken notice of
+	took  atomic.Int64 // duration of the last completed probe, until it is read
 }
 
-// look returns how long the probe under way has lasted, 0 for none, and how long one took
-// that has ended since the last look, 0 for none.
+// look returns how long the probe in flight has run, and the duration of a probe completed since
+// the last call. Each is 0 if there is none.
 func (p *probe) look(now time.Time) (lasts, took time.Duration) {
 	if began := p.began.Load(); began != nil {
 		lasts = max(now.Sub(*began), 1)
@@ -33,8 +33,8 @@ func (p *probe) look(now time.Time) (lasts, took time.Duration) {
 	return lasts, time.Duration(p.took.Swap(0))
 }
 
-// startProbe makes an fsync beside the caller. An error says nothing about the disk's speed;
-// the log finds out what is wrong.
+// startProbe runs an fsync in the background. It ignores errors: they say nothing about speed, and
+// the write-ahead log detects disk failures.
 func (x *Monitor) startProbe(now time.Time) {
 	p := &x.probe
 	p.began.Store(&now)

@@ -77,7 +77,7 @@ func (e *elections) overdue(electing []uint64, now time.Time) (overdue []uint64)
 	return overdue
 }
 
-// Unhealthy returns which actors do not get on.
+// Unhealthy describes the actors that are stuck.
 func (x *Monitor) Unhealthy() []string {
 	if err := x.System.Healthy(); err != nil {
 		return []string{err.Error()}
@@ -85,7 +85,7 @@ func (x *Monitor) Unhealthy() []string {
 	return nil
 }
 
-// Degraded names what this node does not serve though it is ready, for /ready.
+// Degraded lists, for /ready, what this node does not serve although it is ready.
 func (x *Monitor) Degraded() []string {
 	var out []string
 	if x.Ready.Load() && x.DiskFull() {
@@ -98,11 +98,10 @@ func (x *Monitor) Degraded() []string {
 	return out
 }
 
-// ErrActorGaveUp ends a node when a part of the node that it cannot do
-// without failed again and again.
+// ErrActorGaveUp is the exit reason of a node in which an essential actor failed repeatedly.
 var ErrActorGaveUp = errors.New("a component of this node failed repeatedly; stored data is intact; restart the node and report the error")
 
-// givenUp are the actors that supervision gave up while the node goes on.
+// givenUp lists the actors that the supervisor stopped restarting while the node keeps running.
 type givenUp struct {
 	mu       sync.Mutex
 	verdicts []string
@@ -120,11 +119,10 @@ func (g *givenUp) all() []string {
 	return slices.Clone(g.verdicts)
 }
 
-// ActorGaveUp is told of an actor that failed again and again, on its worker. One
-// that serves a partition, a group or a peer leaves the others to go on: what makes
-// it fail may follow it to the next node, and would end that too. /ready names it.
-// Any other one is needed for everything, so that the node ends and its replicas
-// take over, instead of looking alive.
+// ActorGaveUp is called on the worker of an actor that failed repeatedly. If the actor serves one
+// partition, group or peer, the node continues and /ready reports it: the cause could follow a
+// failover and stop the next node too. Any other actor is essential, so the node exits and other
+// replicas take over.
 func (x *Monitor) ActorGaveUp(ref *runtime.Ref, err error) {
 	switch ref.Class() {
 	case "partition", "coordinator", "link":

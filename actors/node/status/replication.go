@@ -7,8 +7,8 @@ import (
 	"chronik/cluster/placement"
 )
 
-// replication shows how the shards are that this node has replicas of. It looks
-// at each scrape, so that Raft counts nothing for it.
+// replication exports the state of the local shards. It computes the values at each scrape, so Raft
+// keeps no counters for it.
 type replication struct {
 	x                           *Monitor
 	led, leaderless, under, lag *prometheus.Desc
@@ -60,7 +60,7 @@ func (r *replication) Collect(ch chan<- prometheus.Metric) {
 			if member, ok := s.Replica(f.NodeID); ok && member.Role == metafsm.Voter && f.InSync {
 				level++
 			}
-			if f.ID != p.Leader && f.Match > 0 { // one that is away since before this term has no lag that is known
+			if f.ID != p.Leader && f.Match > 0 { // the lag of a follower that is silent in this term is unknown
 				lags[f.NodeID] = max(lags[f.NodeID], p.Last-min(p.Last, f.Match))
 			}
 		}

@@ -15,15 +15,15 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// hangingInterval is how often the partitions are searched for transactions that hang.
+// hangingInterval is the time between searches for hanging transactions.
 const hangingInterval = 10 * time.Second
 
-// txnWatch is how the transactions get on that this node coordinates.
+// txnWatch tracks the transactions that this node coordinates.
 type txnWatch struct {
 	ended map[txnfsm.End]prometheus.Counter
 
 	mu        sync.Mutex                // guards standings
-	standings map[int32]txnfsm.Standing // by partition of __transaction_state, if there is anything
+	standings map[int32]txnfsm.Standing // by partition of __transaction_state, if any are open
 }
 
 // measureTxns registers the metrics of the transactions that this node coordinates.
@@ -46,7 +46,7 @@ func (x *Monitor) measureTxns() {
 // TxnEnded counts a transaction.
 func (x *Monitor) TxnEnded(how txnfsm.End) { x.txns.ended[how].Inc() }
 
-// SetTxnStanding is called on a coordinator's turn.
+// SetTxnStanding records a partition's open transactions. It is called on a coordinator's turn.
 func (x *Monitor) SetTxnStanding(partition int32, s txnfsm.Standing) {
 	w := &x.txns
 	w.mu.Lock()
@@ -61,7 +61,7 @@ func (x *Monitor) SetTxnStanding(partition int32, s txnfsm.Standing) {
 	w.standings[partition] = s
 }
 
-// standing adds up what the coordinators here have told.
+// standing sums the reports of the local coordinators.
 func (w *txnWatch) standing() (sum txnfsm.Standing) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -76,7 +76,7 @@ func (w *txnWatch) standing() (sum txnfsm.Standing) {
 	return sum
 }
 
-// txnLoad returns what people see of the transactions that this node coordinates.
+// txnLoad summarizes the open transactions that this node coordinates.
 func (x *Monitor) txnLoad() adminapi.TxnLoad {
 	s := x.txns.standing()
 	l := adminapi.TxnLoad{Open: s.Open}
@@ -86,8 +86,8 @@ func (x *Monitor) txnLoad() adminapi.TxnLoad {
 	return l
 }
 
-// txnFacts are the transactions here that do not end: those that some partition keeps from it,
-// and those in partitions led here that no coordinator can still know.
+// txnFacts returns the transactions that do not complete: those blocked by a partition, and those
+// in partitions led here that no coordinator can still know.
 func (x *Monitor) txnFacts(now time.Time) (out []doctor.Transaction) {
 	for _, s := range x.txns.standing().Stuck {
 		t := doctor.Transaction{ID: s.ID, Commit: s.Commit, Since: time.UnixMilli(s.SinceMs)}

@@ -1,4 +1,4 @@
-// Package coretest has nodes that do not run, for tests of their parts.
+// Package coretest builds nodes that are not running, for unit tests of their components.
 package coretest
 
 import (
@@ -17,7 +17,7 @@ import (
 	"chronik/cluster/metafsm/metatest"
 )
 
-// Peers are other nodes that nobody can call.
+// Peers is a fixed gossip view of peers that cannot be called.
 type Peers struct {
 	core.Peers
 	Nodes     []discovery.Entry // by name
@@ -35,7 +35,7 @@ func (p *Peers) Stranger(name string) string {
 	return ""
 }
 
-// Ports returns a process's, with those peers.
+// Ports returns ports with real clocks and goroutines and the given peers.
 func Ports(peers *Peers) core.Ports {
 	return core.Ports{
 		Work: runtime.Goroutines{}, Peers: peers, Machine: runtime.RealClock(), Boot: func() (string, time.Duration) { return "", 0 },
@@ -43,7 +43,7 @@ func Ports(peers *Peers) core.Ports {
 	}
 }
 
-// Second makes n node 2 of two nodes, which knows the first one by gossip.
+// Second makes n node 2 of a two-node cluster, with first in its gossip view.
 func Second(t *testing.T, n *core.Node, first gossip.Node) {
 	m, apply := metatest.New(t)
 	apply(&metafsm.InitCluster{ClusterID: "c", MetaShard: 1, Members: []metafsm.Member{{Name: "n1", ReplicaID: 1}, {Name: "n2", ReplicaID: 2}}})

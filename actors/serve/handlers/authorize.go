@@ -85,7 +85,7 @@ func (h *Handler) permissionsOf(r *conn.Request) permissions {
 	}
 	return permissions{
 		authorizer: a, rules: h.opts.Metadata.Image().ACLs(), client: authz.ClientOf(r.Conn.User(), r.Conn.RemoteAddr()),
-		h: h, conn: r.Conn, api: h.apis[r.Header.Key].API,
+		h: h, conn: r.Conn, api: rows[r.Header.Key],
 	}
 }
 

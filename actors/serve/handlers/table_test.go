@@ -185,8 +185,9 @@ func newStalledNode(t *testing.T, level uint32) *stalledNode {
 	o.DiskUsage = func() (int64, int64, bool) { return 0, 0, false }
 	n.lead(n.machine.Image().Topic(secretName).Partitions[0].ID)
 	n.intercept = func(r *conn.Request) error {
+		c, isProduce := &stateOf(r).produce, r.Header.Key == protocol.Produce // r is recycled after its response
 		err := n.h.Serve(r)
-		if c := &stateOf(r).produce; r.Header.Key == protocol.Produce && c.Hold() { // the time limit passes at once
+		if isProduce && c.Hold() { // the time limit passes at once
 			n.timeOut()
 			c.RespondTimeout(r)
 		}

@@ -11,8 +11,9 @@ import (
 	"chronik/cluster/txnfsm"
 )
 
-// Requests that wait for an actor are answered in time even if it hangs. Those that wait on
-// their connection's goroutine have a context for that, the others a conn.TimeoutHandler.
+// Coordinators do not authorize. Denied items are removed from a request before a coordinator sees
+// it, and their errors are added to the response. A request times out even if its coordinator
+// hangs.
 
 // respondAuthorized sends a response to an authorized request, with its denied items. resp is
 // nil for a request type that the coordinator does not know: the connection is then closed,

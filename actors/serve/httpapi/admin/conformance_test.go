@@ -3,25 +3,21 @@
 package admin_test
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/actors/serve/httpapi/admin"
 	"chronik/actors/serve/httpapi/openapi"
-	"chronik/internal/tier"
 )
 
 // conformance validates the responses of a node against the OpenAPI document.
@@ -97,37 +93,19 @@ func (c *conformance) call(method, path, body string) (int, string) {
 	return resp.StatusCode, string(raw)
 }
 
-// startNode returns a node and a function that stops it before the end of the test.
-func startNode(t *testing.T, join ...string) (*broker.Broker, func()) {
-	const free = "127.0.0.1:0"
-	b, err := broker.Start(t.Context(), broker.Config{
-		DataDir: t.TempDir(), KafkaAddr: free, AdminAddr: free, RaftAddr: free, GossipAddr: free, Join: join, Chaos: true,
-		DataShardsPerNode: 1, OffsetsPartitions: 3, TailBytes: 16 << 20, ShutdownTimeout: time.Minute,
-	})
-	require.NoError(t, err)
-	stop := sync.OnceFunc(func() { assert.NoError(t, b.Close(context.Background())) })
-	t.Cleanup(stop)
-	return b, stop
-}
-
 // Goal: the responses of real nodes conform to docs/reference/openapi.json. Method: every route,
 // with successes and errors, on an empty cluster, with a lagging group, and with a node down.
 func TestResponsesConformToOpenAPI(t *testing.T) {
 	t.Parallel()
-	first, _ := startNode(t)
-	startNode(t, first.Addrs().Gossip)
-	_, stopThird := startNode(t, first.Addrs().Gossip)
-	c := newConformance(t, "http://"+first.Addrs().Admin)
+	cluster := brokertest.StartCluster(t, 3, func(cfg *broker.Config) { cfg.Chaos = true })
+	c := newConformance(t, "http://"+cluster.Nodes[0].Addrs().Admin)
 	// await repeats a request until its response has the status and contains the text.
 	await := func(method, path, body string, status int, text string) {
 		t.Helper()
-		for began := time.Now(); ; time.Sleep(50 * time.Millisecond) {
+		brokertest.Eventually(t, func() bool {
 			got, response := c.call(method, path, body)
-			if got == status && strings.Contains(response, text) {
-				return
-			}
-			require.Less(t, time.Since(began), tier.Timeout, "%s %s: %d %s", method, path, got, response)
-		}
+			return got == status && strings.Contains(response, text)
+		}, method, path, status, text)
 	}
 	readAll := func() {
 		for _, rt := range admin.Routes(admin.Options{}) {
@@ -138,10 +116,8 @@ func TestResponsesConformToOpenAPI(t *testing.T) {
 	}
 	readAll()
 
-	cl, err := kgo.NewClient(kgo.SeedBrokers(first.Addrs().Kafka), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(20*time.Millisecond))
-	require.NoError(t, err)
-	defer cl.Close()
-	_, err = kadm.NewClient(cl).CreateTopic(t.Context(), 1, 3, nil, "orders")
+	cl := brokertest.Client(t, cluster.Nodes[0])
+	_, err := brokertest.CreateTopic(t.Context(), kadm.NewClient(cl), 1, 3, nil, "orders")
 	require.NoError(t, err)
 	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
 	var offsets kadm.Offsets
@@ -165,7 +141,7 @@ func TestResponsesConformToOpenAPI(t *testing.T) {
 	await("DELETE", "/api/v1/chaos/faults/1", "", 404, "")
 	await("POST", "/debug/pprof/symbol", "0x1", 200, "num_symbols")
 
-	stopThird()
+	cluster.Stop(2)
 	await("GET", "/api/v1/overview", "", 200, `"findings":[{`)
 	await("GET", "/api/v1/compare?topic=orders&partition=0", "", 200, `"end":null`)
 	readAll()

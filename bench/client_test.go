@@ -10,13 +10,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/protocol/batch"
 )
@@ -33,11 +32,7 @@ func startNode(tb testing.TB, partitions int32) *node {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), tier.Timeout)
 	defer cancel()
-	b, err := broker.Start(ctx, broker.Config{
-		DataDir: tb.TempDir(), KafkaAddr: "127.0.0.1:0", AdminAddr: "127.0.0.1:0", RaftAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0", Logger: zerolog.Nop(),
-	})
-	require.NoError(tb, err)
-	tb.Cleanup(func() { require.NoError(tb, b.Close(context.Background())) })
+	b := brokertest.Start(tb, brokertest.Quiet)
 	c, err := kgo.NewClient(kgo.SeedBrokers(b.Addrs().Kafka))
 	require.NoError(tb, err)
 	defer c.Close()

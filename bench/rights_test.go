@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -16,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/cluster/metafsm"
 	"chronik/protocol/scram"
 )
@@ -32,13 +32,9 @@ func startGuarded(tb testing.TB, partitions int32) *node {
 	salted, err := scram.SHA256.Salted("p", []byte("salt"), scram.MinIterations)
 	require.NoError(tb, err)
 	keys := scram.SHA256.KeysOf(salted, []byte("salt"), scram.MinIterations)
-	b, err := broker.Start(ctx, broker.Config{
-		DataDir: tb.TempDir(), AdminAddr: "127.0.0.1:0", RaftAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0", Logger: zerolog.Nop(),
-		Listeners:  []broker.Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:0"}, {Name: "SASL_PLAINTEXT", Addr: "127.0.0.1:0"}},
-		SuperUsers: []string{"User:admin"}, FirstUser: []metafsm.Credential{metafsm.NewCredential("admin", &keys)},
+	b := brokertest.Start(tb, brokertest.Quiet, brokertest.WithSASL, func(cfg *broker.Config) {
+		cfg.SuperUsers, cfg.FirstUser = []string{"User:admin"}, []metafsm.Credential{metafsm.NewCredential("admin", &keys)}
 	})
-	require.NoError(tb, err)
-	tb.Cleanup(func() { require.NoError(tb, b.Close(context.Background())) })
 	c, err := kgo.NewClient(kgo.SeedBrokers(b.Addrs().Listeners[1].Addr), kgo.SASL(plain.Auth{User: "admin", Pass: "p"}.AsMechanism()))
 	require.NoError(tb, err)
 	defer c.Close()

@@ -5,7 +5,6 @@ package conformance
 
 import (
 	"cmp"
-	"context"
 	"flag"
 	"fmt"
 	"maps"
@@ -14,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/actors/serve/handlers"
 	"chronik/internal/tier"
 	"chronik/wal/vfs"
@@ -43,14 +42,9 @@ func TestRecord(t *testing.T) {
 
 func TestAnswersAreKafkas(t *testing.T) {
 	t.Parallel()
-	ctx := t.Context()
-	b, err := broker.Start(ctx, broker.Config{
-		DataDir: "/data", KafkaAddr: "127.0.0.1:0", AdminAddr: "127.0.0.1:0", RaftAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0",
-		FS: vfs.NewMem(1), NoAutoCreateTopics: true, OffsetsPartitions: 3, GroupRebalanceDelay: -1,
-		Logger: zerolog.New(zerolog.NewTestWriter(t)).Level(zerolog.ErrorLevel),
+	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) {
+		cfg.NoAutoCreateTopics, cfg.OffsetsPartitions, cfg.GroupRebalanceDelay = true, 3, -1
 	})
-	require.NoError(t, err)
-	defer func() { require.NoError(t, b.Close(context.Background())) }()
 	got, err := run(b.Addrs().Kafka, tier.Timeout)
 	require.NoError(t, err)
 	if *answers != "" {

@@ -7,13 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"net/http"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -21,7 +19,6 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
-	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,9 +26,9 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/actors/health/doctor"
 	"chronik/actors/serve/certs/certstest"
-	"chronik/chaos/process"
 	"chronik/internal/tier"
 	"chronik/protocol/adminapi"
 )
@@ -86,35 +83,14 @@ func TestEachFindingHasAnAlert(t *testing.T) {
 	require.Contains(t, rules.String(), `up{job="chronik"} == 0`)
 }
 
-// startCluster starts three nodes in this process that form a cluster and let
-// themselves be broken.
+// startCluster starts an in-process cluster of three nodes with a TLS listener and fault injection.
 func startCluster(t *testing.T) []*broker.Broker {
 	t.Helper()
-	seed, err := process.FreeAddr(rand.New(rand.NewPCG(rand.Uint64(), 0)))
-	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
-	defer cancel()
-	nodes, errs := make([]*broker.Broker, 3), make([]error, 3)
 	pair := certstest.New(t).Issue(t, pkix.Name{CommonName: "node"}, time.Hour)
-	var wg sync.WaitGroup
-	for i := range nodes {
-		cfg := broker.Config{
-			DataDir: t.TempDir(), Listeners: []broker.Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:0"}, {Name: "SSL", Addr: "127.0.0.1:0"}},
-			KafkaTLS: broker.KafkaTLS{Cert: pair.Cert, Key: pair.Key}, AdminAddr: "127.0.0.1:0", RaftAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0",
-			Expect: 3, Join: []string{seed}, DataShardsPerNode: 1, OffsetsPartitions: 3, Chaos: true,
-			Logger: zerolog.New(zerolog.NewTestWriter(t)).Level(zerolog.ErrorLevel),
-		}
-		if i == 0 {
-			cfg.GossipAddr = seed
-		}
-		wg.Go(func() { nodes[i], errs[i] = broker.Start(ctx, cfg) })
-	}
-	wg.Wait()
-	for i, b := range nodes {
-		require.NoError(t, errs[i])
-		t.Cleanup(func() { require.NoError(t, b.Close(context.Background())) })
-	}
-	return nodes
+	return brokertest.StartCluster(t, 3, func(cfg *broker.Config) {
+		cfg.Listeners = []broker.Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:0"}, {Name: "SSL", Addr: "127.0.0.1:0"}}
+		cfg.KafkaTLS, cfg.Chaos = broker.KafkaTLS{Cert: pair.Cert, Key: pair.Key}, true
+	}).Nodes
 }
 
 // exercise has the nodes do what the rarer metrics tell of.

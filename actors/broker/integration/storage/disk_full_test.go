@@ -1,4 +1,4 @@
-package broker_test
+package storage_test
 
 import (
 	"context"
@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker"
+	"chronik/actors/broker/brokertest"
 	"chronik/internal/tier"
 	"chronik/wal/invariant"
 	"chronik/wal/vfs"
@@ -31,8 +32,6 @@ func leaveFree(t *testing.T, disk *vfs.Mem, free int64) {
 	disk.SetCapacity(int64(usage.TotalBytes-usage.AvailBytes) + free)
 }
 
-func quiet(cfg *broker.Config) { cfg.Logger = zerolog.Nop() }
-
 // Goal: others fill the disk while records wait for the next checkpoint, which then has no room. Everything is in
 // the log: the node stays up, refuses records, serves readers, and goes on when there is room. Method: the replicas lie
 // on a disk that refuses all writes, the log does not.
@@ -41,29 +40,29 @@ func TestCheckpointsWaitForRoom(t *testing.T) {
 	t.Parallel()
 	for _, refusal := range []error{syscall.ENOSPC, syscall.EDQUOT} {
 		t.Run(refusal.Error(), func(t *testing.T) {
-			disk, said := vfs.NewFault(vfs.NewMem(1)), (*ear)(nil)
-			b := startOn(t, disk, func(cfg *broker.Config) {
-				said = listen(cfg)
+			disk, said := vfs.NewFault(vfs.NewMem(1)), (*brokertest.Log)(nil)
+			b := brokertest.Start(t, brokertest.OnFS(disk), func(cfg *broker.Config) {
+				said = brokertest.CaptureLog(cfg)
 				cfg.CheckpointInterval = 100 * time.Millisecond
 			})
-			r := dial(t, b)
-			createTopic(t, r, "t", nil)
-			require.Zero(t, produceOne(r, "t", 0, records("x")).ErrorCode)
+			r := brokertest.Dial(t, b)
+			r.CreateTopic("t", nil)
+			require.Zero(t, r.Produce("t", 0, brokertest.Batch("x")).ErrorCode)
 			full := disk.Inject(vfs.Rule{Ops: vfs.OpCreate | vfs.OpWrite | vfs.OpMkdir, Dir: "/data/replicas", Err: refusal})
-			eventually(t, func() bool { return produceOne(r, "t", 0, records("y")).ErrorCode == kerr.KafkaStorageError.Code })
-			require.Equal(t, 1, said.count("checkpoints wait for room"))
-			require.NotEmpty(t, fetchOne(r, "t", 0, 0, 0).RecordBatches, "reads go on")
-			says := func(path, text string) bool { return strings.Contains(get(t, b, path), text) }
+			brokertest.Eventually(t, func() bool { return r.Produce("t", 0, brokertest.Batch("y")).ErrorCode == kerr.KafkaStorageError.Code })
+			require.Equal(t, 1, said.Count("checkpoints wait for room"))
+			require.NotEmpty(t, r.Fetch("t", 0, 0, 0).RecordBatches, "reads go on")
+			says := func(path, text string) bool { return strings.Contains(brokertest.Get(t, b, path), text) }
 			require.True(t, says("/ready", `"degraded":["the disk is full`))
 			require.True(t, says("/api/v1/cluster", `"problems":["node 1: the disk is full`))
-			eventually(t, func() bool { return says("/api/v1/doctor", "full-disk") })
+			brokertest.Eventually(t, func() bool { return says("/api/v1/doctor", "full-disk") })
 			full.Remove()
-			eventually(t, func() bool { return produceOne(r, "t", 0, records("z")).ErrorCode == 0 })
-			require.Equal(t, 1, said.count("room for checkpoints again"))
+			brokertest.Eventually(t, func() bool { return r.Produce("t", 0, brokertest.Batch("z")).ErrorCode == 0 })
+			require.Equal(t, 1, said.Count("room for checkpoints again"))
 			require.False(t, says("/ready", "disk"))
 			require.False(t, says("/api/v1/cluster", "disk is full"))
-			eventually(t, func() bool { return !says("/api/v1/doctor", "full-disk") })
-			closeBroker(t, b)
+			brokertest.Eventually(t, func() bool { return !says("/api/v1/doctor", "full-disk") })
+			brokertest.Stop(t, b)
 		})
 	}
 }
@@ -73,16 +72,16 @@ func TestCheckpointsWaitForRoom(t *testing.T) {
 func TestStartOnFullDisk(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem(1)
-	b := startOn(t, disk, quiet)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
-	require.Zero(t, produceOne(r, "t", 0, records("x")).ErrorCode)
-	closeBroker(t, b)
+	b := brokertest.Start(t, brokertest.OnFS(disk), brokertest.Quiet)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
+	require.Zero(t, r.Produce("t", 0, brokertest.Batch("x")).ErrorCode)
+	brokertest.Stop(t, b)
 	leaveFree(t, disk, 0)
 	for range 3 {
-		b = startOn(t, disk, quiet)
-		require.NotEmpty(t, fetchOne(dial(t, b), "t", 0, 0, 0).RecordBatches)
-		closeBroker(t, b)
+		b = brokertest.Start(t, brokertest.OnFS(disk), brokertest.Quiet)
+		require.NotEmpty(t, brokertest.Dial(t, b).Fetch("t", 0, 0, 0).RecordBatches)
+		brokertest.Stop(t, b)
 	}
 }
 
@@ -92,12 +91,12 @@ func TestStartOnFullDisk(t *testing.T) {
 func TestStopAndStartWithoutRoomForTheLog(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	disk, said := vfs.NewMem(1), (*ear)(nil)
-	b := startOn(t, disk, func(cfg *broker.Config) { said = listen(cfg) })
-	r := dial(t, b)
+	disk, said := vfs.NewMem(1), (*brokertest.Log)(nil)
+	b := brokertest.Start(t, brokertest.OnFS(disk), func(cfg *broker.Config) { said = brokertest.CaptureLog(cfg) })
+	r := brokertest.Dial(t, b)
 	const partitions = 100
-	create(r, newTopic("t", partitions, nil))
-	require.Zero(t, produceOne(r, "t", 0, records("x")).ErrorCode)
+	r.CreateTopics(brokertest.NewTopic("t", partitions, nil))
+	require.Zero(t, r.Produce("t", 0, brokertest.Batch("x")).ErrorCode)
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.SetVersion(7)
 	req.Group, req.Generation = "g", -1
@@ -109,12 +108,14 @@ func TestStopAndStartWithoutRoomForTheLog(t *testing.T) {
 		topic.Partitions = append(topic.Partitions, p)
 	}
 	req.Topics = append(req.Topics, topic)
-	commit := func() bool { return ask[*kmsg.OffsetCommitResponse](r, req).Topics[0].Partitions[0].ErrorCode == 0 }
+	commit := func() bool {
+		return brokertest.Request[*kmsg.OffsetCommitResponse](r, req).Topics[0].Partitions[0].ErrorCode == 0
+	}
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.SetVersion(2)
 	find.CoordinatorKey = "g"
-	ask[*kmsg.FindCoordinatorResponse](r, find) // creates the topic of the offsets
-	eventually(t, commit)
+	brokertest.Request[*kmsg.FindCoordinatorResponse](r, find) // creates the topic of the offsets
+	brokertest.Eventually(t, commit)
 	disk.SetCapacity(0)
 	acked, answers := int64(0), make(chan bool, 1)
 	for waits := false; !waits; {
@@ -122,33 +123,33 @@ func TestStopAndStartWithoutRoomForTheLog(t *testing.T) {
 			topic.Partitions[i].Offset = acked + 1
 		}
 		go func() { answers <- commit() }()
-		eventually(t, func() bool {
-			waits = said.count("write-ahead log writes are blocked") > 0
+		brokertest.Eventually(t, func() bool {
+			waits = said.Count("write-ahead log writes are blocked") > 0
 			return waits || len(answers) > 0
 		})
 		if !waits && <-answers {
 			acked++
 		}
 	}
-	closeBroker(t, b)
+	brokertest.Stop(t, b)
 	if <-answers {
 		acked++ // before the log had to wait
 	}
-	require.Equal(t, 1, said.count("stopped on a full disk"))
+	require.Equal(t, 1, said.Count("stopped on a full disk"))
 	for range 2 {
 		disk.SetCapacity(1 << 40)
 		leaveFree(t, disk, 0)
-		b = startOn(t, disk, quiet)
-		r = dial(t, b)
-		require.NotEmpty(t, fetchOne(r, "t", 0, 0, 0).RecordBatches)
+		b = brokertest.Start(t, brokertest.OnFS(disk), brokertest.Quiet)
+		r = brokertest.Dial(t, b)
+		require.NotEmpty(t, r.Fetch("t", 0, 0, 0).RecordBatches)
 		fetch := kmsg.NewPtrOffsetFetchRequest()
 		fetch.SetVersion(5)
 		fetch.Group = "g"
-		eventually(t, func() bool {
-			resp := ask[*kmsg.OffsetFetchResponse](r, fetch)
+		brokertest.Eventually(t, func() bool {
+			resp := brokertest.Request[*kmsg.OffsetFetchResponse](r, fetch)
 			return resp.ErrorCode == 0 && len(resp.Topics) == 1 && resp.Topics[0].Partitions[0].Offset >= acked
 		})
-		closeBroker(t, b)
+		brokertest.Stop(t, b)
 	}
 }
 
@@ -161,13 +162,11 @@ func TestNewReplicasWaitForRoom(t *testing.T) {
 		disk := vfs.NewFault(vfs.NewMem(1))
 		full := disk.Inject(vfs.Rule{Ops: vfs.OpMkdir, Path: []string{"s[2-9]", "snapshot-[2-9]-*"}[i/2], Err: syscall.ENOSPC})
 		started := make(chan *broker.Broker, 1)
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 		defer cancel()
+		cfg := brokertest.Config(t, brokertest.OnFS(disk), brokertest.Quiet)
 		go func() {
-			b, err := broker.Start(ctx, broker.Config{
-				DataDir: "/data", KafkaAddr: "127.0.0.1:0", AdminAddr: "127.0.0.1:0", RaftAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0",
-				FS: disk, Logger: zerolog.Nop(),
-			})
+			b, err := broker.Start(ctx, cfg)
 			if later {
 				assert.NoError(t, err)
 			} else {
@@ -183,8 +182,8 @@ func TestNewReplicasWaitForRoom(t *testing.T) {
 		}
 		full.Remove()
 		b := <-started
-		createTopic(t, dial(t, b), "t", nil)
-		closeBroker(t, b)
+		brokertest.Dial(t, b).CreateTopic("t", nil)
+		brokertest.Stop(t, b)
 	}
 }
 
@@ -195,36 +194,36 @@ func TestRoomComesFromDeletionsOnFullDisk(t *testing.T) {
 	t.Parallel()
 	const large = 30 // records of 900 KB
 	disk := vfs.NewMem(1)
-	b := startOn(t, disk, func(cfg *broker.Config) {
-		quiet(cfg)
-		cfg.ShutdownTimeout = patience // the last checkpoint must write the segments that the deletion frees
+	b := brokertest.Start(t, brokertest.OnFS(disk), func(cfg *broker.Config) {
+		brokertest.Quiet(cfg)
+		cfg.ShutdownTimeout = tier.Timeout // the last checkpoint must write the segments that the deletion frees
 	})
-	r := dial(t, b)
-	createTopic(t, r, "small", nil)
-	createTopic(t, r, "large", nil)
-	require.Zero(t, produceOne(r, "small", 0, records("x")).ErrorCode)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("small", nil)
+	r.CreateTopic("large", nil)
+	require.Zero(t, r.Produce("small", 0, brokertest.Batch("x")).ErrorCode)
 	for range large {
-		require.Zero(t, produceOne(r, "large", 0, records(strings.Repeat("v", 900_000))).ErrorCode)
+		require.Zero(t, r.Produce("large", 0, brokertest.Batch(strings.Repeat("v", 900_000))).ErrorCode)
 	}
-	closeBroker(t, b)
+	brokertest.Stop(t, b)
 	leaveFree(t, disk, 0)
 
-	b = startOn(t, disk, quiet)
-	require.NotEmpty(t, fetchOne(dial(t, b), "small", 0, 0, 0).RecordBatches)
-	closeBroker(t, b)
-	b = startOn(t, disk, quiet)
-	r = dial(t, b)
-	require.NotZero(t, produceOne(r, "small", 0, records("x")).ErrorCode)
+	b = brokertest.Start(t, brokertest.OnFS(disk), brokertest.Quiet)
+	require.NotEmpty(t, brokertest.Dial(t, b).Fetch("small", 0, 0, 0).RecordBatches)
+	brokertest.Stop(t, b)
+	b = brokertest.Start(t, brokertest.OnFS(disk), brokertest.Quiet)
+	r = brokertest.Dial(t, b)
+	require.NotZero(t, r.Produce("small", 0, brokertest.Batch("x")).ErrorCode)
 	del := kmsg.NewPtrDeleteTopicsRequest()
 	del.SetVersion(4)
 	del.TimeoutMillis, del.TopicNames = 15_000, []string{"large"}
-	require.Zero(t, ask[*kmsg.DeleteTopicsResponse](r, del).Topics[0].ErrorCode)
-	eventually(t, func() bool {
+	require.Zero(t, brokertest.Request[*kmsg.DeleteTopicsResponse](r, del).Topics[0].ErrorCode)
+	brokertest.Eventually(t, func() bool {
 		usage, err := disk.DiskUsage("/data")
 		require.NoError(t, err)
 		return usage.AvailBytes > large*900_000
 	})
-	closeBroker(t, b)
+	brokertest.Stop(t, b)
 }
 
 // Goal: on a nearly full disk, which takes no records, consumers can still commit what they have read: a commit is
@@ -233,15 +232,15 @@ func TestGroupsCommitOnNearlyFullDisk(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	disk := vfs.NewMem(1)
-	b := startOn(t, disk, quiet)
-	defer closeBroker(t, b)
-	r := dial(t, b)
-	createTopic(t, r, "t", nil)
+	b := brokertest.Start(t, brokertest.OnFS(disk), brokertest.Quiet)
+	defer brokertest.Stop(t, b)
+	r := brokertest.Dial(t, b)
+	r.CreateTopic("t", nil)
 	commit := func() bool {
 		find := kmsg.NewPtrFindCoordinatorRequest()
 		find.SetVersion(2)
 		find.CoordinatorKey = "g"
-		ask[*kmsg.FindCoordinatorResponse](r, find) // creates the topic of the offsets
+		brokertest.Request[*kmsg.FindCoordinatorResponse](r, find) // creates the topic of the offsets
 		req := kmsg.NewPtrOffsetCommitRequest()
 		req.SetVersion(7)
 		req.Group, req.Generation = "g", -1
@@ -249,14 +248,14 @@ func TestGroupsCommitOnNearlyFullDisk(t *testing.T) {
 		topic.Topic, partition.Offset = "t", 1
 		topic.Partitions = append(topic.Partitions, partition)
 		req.Topics = append(req.Topics, topic)
-		return ask[*kmsg.OffsetCommitResponse](r, req).Topics[0].Partitions[0].ErrorCode == 0
+		return brokertest.Request[*kmsg.OffsetCommitResponse](r, req).Topics[0].Partitions[0].ErrorCode == 0
 	}
-	taken := func() bool { return produceOne(r, "t", 0, records("x")).ErrorCode == 0 }
-	eventually(t, commit)
+	taken := func() bool { return r.Produce("t", 0, brokertest.Batch("x")).ErrorCode == 0 }
+	brokertest.Eventually(t, commit)
 	require.True(t, taken())
 	leaveFree(t, disk, 64<<20)
-	eventually(t, func() bool { return !taken() })
-	eventually(t, func() bool { return commit() && !taken() }, "no group can commit")
+	brokertest.Eventually(t, func() bool { return !taken() })
+	brokertest.Eventually(t, func() bool { return commit() && !taken() }, "no group can commit")
 }
 
 // Goal: a follower whose disk gets full goes on, and is sent nothing until it has room; the others take records
@@ -265,19 +264,19 @@ func TestFollowerWithFullDiskGoesOn(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	var disks []*vfs.Mem
-	c := startTrioWith(t, func(cfg *broker.Config) {
+	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) {
 		disks = append(disks, vfs.NewMem(uint64(len(disks))))
 		cfg.DataDir, cfg.FS, cfg.Logger = "/data", disks[len(disks)-1], zerolog.Nop()
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl, err := newClient(c.seeds(), kgo.DefaultProduceTopic("t"), kgo.ProducerBatchMaxBytes(1_000_000), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl, err := brokertest.NewClient(c.Seeds(), kgo.DefaultProduceTopic("t"), kgo.ProducerBatchMaxBytes(1_000_000), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	require.NoError(t, err)
 	defer cl.Close()
-	_, err = createWithin(ctx, kadm.NewClient(cl), 1, 3, nil, "t")
+	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 1, 3, nil, "t")
 	require.NoError(t, err)
-	detail := c.settled(ctx, cl, "t")
-	leader, _ := c.byNode(detail.Partitions[0].Leader)
+	detail := c.AwaitInSync(ctx, cl, "t")
+	leader, _ := c.ByID(detail.Partitions[0].Leader)
 	follower := (leader + 1) % 3
 
 	leaveFree(t, disks[follower], 0)
@@ -290,13 +289,13 @@ func TestFollowerWithFullDiskGoesOn(t *testing.T) {
 		require.NoError(t, cl.ProduceSync(ctx, &kgo.Record{Value: value}).FirstErr())
 	}
 	select {
-	case err := <-c.b[follower].Fatal():
+	case err := <-c.Nodes[follower].Fatal():
 		t.Fatalf("the follower has ended: %v", err)
 	default:
 	}
 	disks[follower].SetCapacity(1 << 40)
-	eventually(t, func() bool {
-		return len(c.settled(ctx, cl, "t").Partitions[0].ISR) == 3
+	brokertest.Eventually(t, func() bool {
+		return len(c.AwaitInSync(ctx, cl, "t").Partitions[0].ISR) == 3
 	})
 }
 
@@ -307,21 +306,21 @@ func TestMemberStartsOnFullDisk(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	var disks []*vfs.Mem
-	c := startTrioWith(t, func(cfg *broker.Config) {
+	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) {
 		disks = append(disks, vfs.NewMem(uint64(len(disks))))
 		cfg.DataDir, cfg.FS, cfg.Logger = "/data", disks[len(disks)-1], zerolog.Nop()
 	})
-	node := c.b[2].NodeID()
-	said := listen(&c.cfgs[2])
-	c.stop(2)
+	node := c.Nodes[2].NodeID()
+	said := brokertest.CaptureLog(&c.Configs[2])
+	c.Stop(2)
 	leaveFree(t, disks[2], 0)
 	for range 3 {
-		c.start(2)
-		require.Equal(t, node, c.b[2].NodeID())
-		c.stop(2)
+		c.Start(2)
+		require.Equal(t, node, c.Nodes[2].NodeID())
+		c.Stop(2)
 	}
-	require.NotZero(t, said.count("the node goes on with the file as it was"))
-	require.Zero(t, said.count("lost what it must remember"))
+	require.NotZero(t, said.Count("the node goes on with the file as it was"))
+	require.Zero(t, said.Count("lost what it must remember"))
 }
 
 // Goal: a node that has taken the place of its former self goes on though a full disk cannot note that, and notes it
@@ -332,7 +331,7 @@ func TestSuccessionIsNotedWhenThereIsRoom(t *testing.T) {
 	dir := t.TempDir()
 	disk := vfs.NewFault(vfs.OS())
 	change := func(cfg *broker.Config) { cfg.DataDir = dir }
-	closeBroker(t, startOn(t, disk, change))
+	brokertest.Stop(t, brokertest.Start(t, brokertest.OnFS(disk), change))
 	path := filepath.Join(dir, "node.json")
 	former := func() bool {
 		raw, err := os.ReadFile(path)
@@ -345,12 +344,12 @@ func TestSuccessionIsNotedWhenThereIsRoom(t *testing.T) {
 	require.True(t, former())
 
 	full := disk.Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "node.json.tmp", Err: syscall.ENOSPC})
-	var said *ear
-	b := startOn(t, disk, func(cfg *broker.Config) { change(cfg); said = listen(cfg) })
-	defer closeBroker(t, b)
-	eventually(t, func() bool { return said.count("cannot take the place") > 0 })
+	var said *brokertest.Log
+	b := brokertest.Start(t, brokertest.OnFS(disk), func(cfg *broker.Config) { change(cfg); said = brokertest.CaptureLog(cfg) })
+	defer brokertest.Stop(t, b)
+	brokertest.Eventually(t, func() bool { return said.Count("cannot take the place") > 0 })
 	require.True(t, former())
 	full.Remove()
-	eventually(t, func() bool { return !former() })
+	brokertest.Eventually(t, func() bool { return !former() })
 	require.Empty(t, b.Fatal())
 }

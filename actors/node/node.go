@@ -64,8 +64,8 @@ func New(ports core.Ports, s Settings) *Node {
 		OnDamage: n.Integrity.Damaged, OnImage: n.Lifecycle.ImageChanged, OnRole: n.Lifecycle.Poke,
 	}
 	o.Metadata.Leaderless, o.Membership.Parting = n.Lifecycle.CheckRemoval, n.Lifecycle.IsParting
-	o.Coordinators.Groups.OnStandings = n.Monitor.SetStandings
-	o.Coordinators.Transactions.OnEnd, o.Coordinators.Transactions.OnStanding = n.Monitor.TxnEnded, n.Monitor.SetTxnStanding
+	o.Coordinators.Groups.OnStatus = n.Monitor.SetStandings
+	o.Coordinators.Transactions.OnEnd, o.Coordinators.Transactions.OnStatus = n.Monitor.TxnEnded, n.Monitor.SetTxnStanding
 	return n
 }
 

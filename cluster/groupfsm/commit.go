@@ -34,7 +34,7 @@ func (c *Coordinator) admit(who committer, nowMs int64) (*group, int16) {
 		if who.generation >= 0 {
 			return nil, codeIllegalGeneration
 		}
-		g = newGroup(who.group, c.dayMs(nowMs))
+		g = newGroup(who.group, c.stampMs(nowMs))
 		c.groups[who.group] = g
 		return g, codeNone
 	}
@@ -73,14 +73,14 @@ func (c *Coordinator) offsetCommit(call Call, r *kmsg.OffsetCommitRequest) {
 	}
 	expire := noTimestamp
 	if r.Version >= 2 && r.Version <= 4 && r.RetentionTimeMillis >= 0 {
-		expire = c.dayMs(call.NowMs) + r.RetentionTimeMillis
+		expire = c.stampMs(call.NowMs) + r.RetentionTimeMillis
 	}
 	var w offsetWrite
 	resp := commitError(r, codeNone)
 	for i, t := range r.Topics {
 		topic, code := c.resolve(t.Topic, t.TopicID, r.Version >= topicIDCommitVersion)
 		for j, p := range t.Partitions {
-			o := Offset{Offset: p.Offset, LeaderEpoch: noEpoch, Metadata: deref(p.Metadata), CommitTimestampMs: c.dayMs(call.NowMs), ExpireTimestampMs: expire}
+			o := Offset{Offset: p.Offset, LeaderEpoch: noEpoch, Metadata: deref(p.Metadata), CommitTimestampMs: c.stampMs(call.NowMs), ExpireTimestampMs: expire}
 			if r.Version >= 6 {
 				o.LeaderEpoch = p.LeaderEpoch
 			}
@@ -106,7 +106,7 @@ func (c *Coordinator) txnOffsetCommit(call Call, r *kmsg.TxnOffsetCommitRequest)
 	for i, t := range r.Topics {
 		topic, code := c.resolve(t.Topic, t.TopicID, r.Version >= txnTopicIDVersion)
 		for j, p := range t.Partitions {
-			o := Offset{Offset: p.Offset, LeaderEpoch: noEpoch, Metadata: deref(p.Metadata), CommitTimestampMs: c.dayMs(call.NowMs), ExpireTimestampMs: noTimestamp}
+			o := Offset{Offset: p.Offset, LeaderEpoch: noEpoch, Metadata: deref(p.Metadata), CommitTimestampMs: c.stampMs(call.NowMs), ExpireTimestampMs: noTimestamp}
 			if r.Version >= 2 {
 				o.LeaderEpoch = p.LeaderEpoch
 			}

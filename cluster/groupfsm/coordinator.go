@@ -126,8 +126,8 @@ func (c *Coordinator) SetAhead(day, stamp int64) { c.day, c.ahead = day, stamp }
 // this node's metadata.
 func (c *Coordinator) TopicsKnown() { c.known = true }
 
-// dayMs converts the time of a call to a record timestamp.
-func (c *Coordinator) dayMs(nowMs int64) int64 { return nowMs + c.ahead }
+// stampMs converts the time of a call to a record timestamp.
+func (c *Coordinator) stampMs(nowMs int64) int64 { return nowMs + c.ahead }
 
 // Busy reports whether a group has an append in flight. If so, only heartbeats and reads may be
 // decided for it.

@@ -55,7 +55,7 @@ func (c *Coordinator) NeedsCleanup(groupID string, nowMs int64) bool {
 	if g == nil || g.inFlight != nil {
 		return false
 	}
-	return len(c.useless(g, nowMs)) > 0 || c.removable(g)
+	return len(c.staleOffsets(g, nowMs)) > 0 || c.removable(g)
 }
 
 // removable reports whether nothing but the group's own record is left.
@@ -64,9 +64,9 @@ func (c *Coordinator) removable(g *group) bool {
 		len(c.state.Offsets(g.id)) == 0 && len(c.state.pendingOffsets(g.id)) == 0
 }
 
-// useless returns the partitions whose commits have expired or belong to deleted topics. It leaves
+// staleOffsets returns the partitions whose commits have expired or belong to deleted topics. It leaves
 // out those that an open transaction is about to commit.
-func (c *Coordinator) useless(g *group, nowMs int64) []TopicPartition {
+func (c *Coordinator) staleOffsets(g *group, nowMs int64) []TopicPartition {
 	expired := c.expiry(g, nowMs)
 	return slices.DeleteFunc(c.state.Offsets(g.id), func(tp TopicPartition) bool {
 		return c.state.Unstable(g.id, tp) || !expired(tp) && !c.isOutdated(g.id, tp)
@@ -89,7 +89,7 @@ func (c *Coordinator) Cleanup(groupID string, nowMs int64) Effects {
 	if g == nil {
 		return c.take()
 	}
-	c.removeOffsets(g, c.useless(g, nowMs))
+	c.removeOffsets(g, c.staleOffsets(g, nowMs))
 	return c.take()
 }
 

@@ -129,10 +129,10 @@ type group struct {
 	resized      bool  // size must be recomputed
 }
 
-func newGroup(id string, dayMs int64) *group {
+func newGroup(id string, stampMs int64) *group {
 	return &group{
 		id:          id,
-		stateMs:     dayMs,
+		stateMs:     stampMs,
 		static:      map[string]string{},
 		pendingJoin: map[string]*alarm{},
 		pendingSync: map[string]struct{}{},
@@ -146,8 +146,8 @@ func (g *group) deleted() {
 	g.timers.persist.stop()
 }
 
-func (g *group) transition(to GroupState, dayMs int64) {
-	g.state, g.stateMs = to, dayMs
+func (g *group) transition(to GroupState, stampMs int64) {
+	g.state, g.stateMs = to, stampMs
 }
 
 func (g *group) member(id string) *member {
@@ -349,8 +349,8 @@ func (g *group) snapshotMetadata(assignment func(*member) []byte) *Metadata {
 
 // groupFromMetadata rebuilds a group after a change of leader: Stable if it
 // has members, else Empty (Kafka: a rebalance in progress is not in the log).
-func groupFromMetadata(id string, meta *Metadata, dayMs int64) *group {
-	g := newGroup(id, dayMs)
+func groupFromMetadata(id string, meta *Metadata, stampMs int64) *group {
+	g := newGroup(id, stampMs)
 	if meta == nil {
 		return g
 	}

@@ -28,7 +28,7 @@ func (c *Coordinator) joinGroup(call Call, r *kmsg.JoinGroupRequest) {
 			c.joinError(p, r.MemberID, codeUnknownMemberID)
 			return
 		}
-		g = newGroup(r.Group, c.dayMs(call.NowMs))
+		g = newGroup(r.Group, c.stampMs(call.NowMs))
 		c.groups[r.Group] = g
 	}
 	ps := protocolsFrom(r)

@@ -72,9 +72,9 @@ const (
 	// generation. Kafka's format has no field for that, and readers need no special case: the
 	// session expires immediately and the group rebalances.
 	goneSessionMs = 1
-	// mostToWriteAgain is the largest generation whose record is rewritten for each departure. If
+	// maxRewriteMembers is the largest generation whose record is rewritten for each departure. If
 	// all members leave, the bytes written grow with the square of their number.
-	mostToWriteAgain = 200
+	maxRewriteMembers = 200
 )
 
 // writeGone records which members of the last written generation have left. Otherwise the next
@@ -83,7 +83,7 @@ const (
 func (c *Coordinator) writeGone(g *group, done completion) {
 	logged := c.state.Metadata(g.id)
 	var next *Metadata
-	if logged != nil && len(logged.Members) <= mostToWriteAgain {
+	if logged != nil && len(logged.Members) <= maxRewriteMembers {
 		next = logged.without(func(id string) bool { return g.member(id) == nil })
 	}
 	if next == nil {

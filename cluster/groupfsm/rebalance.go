@@ -17,7 +17,7 @@ func (done completion) run(code int16) {
 func (c *Coordinator) lookup(id string, nowMs int64) *group {
 	g := c.groups[id]
 	if g == nil && c.state.has(id) {
-		g = groupFromMetadata(id, c.state.Metadata(id), c.dayMs(nowMs))
+		g = groupFromMetadata(id, c.state.Metadata(id), c.stampMs(nowMs))
 		c.groups[id] = g
 		for _, m := range g.members {
 			c.touch(g, m, nowMs)
@@ -75,7 +75,7 @@ func (c *Coordinator) startRebalance(g *group, nowMs int64, done completion) {
 	}
 	g.timers.sync.stop()
 	initial := g.state == Empty
-	g.transition(PreparingRebalance, c.dayMs(nowMs))
+	g.transition(PreparingRebalance, c.stampMs(nowMs))
 	g.timers.initial = initial
 	if !initial {
 		c.maybeCompleteJoin(g, nowMs, done)
@@ -143,12 +143,12 @@ func (c *Coordinator) completeJoin(g *group, nowMs int64, done completion) {
 	clear(g.pendingSync)
 	if len(g.members) == 0 {
 		g.protocol, g.leader = "", ""
-		g.transition(Empty, c.dayMs(nowMs))
+		g.transition(Empty, c.stampMs(nowMs))
 		c.writeEmpty(g, done)
 		return
 	}
 	g.protocol = g.selectProtocol()
-	g.transition(CompletingRebalance, c.dayMs(nowMs))
+	g.transition(CompletingRebalance, c.stampMs(nowMs))
 	for _, m := range g.members {
 		g.pendingSync[m.id] = struct{}{}
 		if m.join == nil {

@@ -68,7 +68,7 @@ func (c *Coordinator) writeAssignment(g *group, nowMs int64, given []kmsg.SyncGr
 	for i := range given {
 		assignment[given[i].MemberID] = given[i].MemberAssignment
 	}
-	g.stateMs = c.dayMs(nowMs)
+	g.stateMs = c.stampMs(nowMs)
 	w := &write{
 		applied: func(nowMs int64) {
 			g.transition(Stable, g.stateMs) // as recorded

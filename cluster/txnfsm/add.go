@@ -23,7 +23,7 @@ func (c *Coordinator) addPartitions(call Call, r *kmsg.AddPartitionsToTxnRequest
 		for i := range r.Topics {
 			partitions = appendTopic(partitions, r.Topics[i].Topic, r.Topics[i].Partitions)
 		}
-		if codes := c.impossible(partitions); codes != nil {
+		if codes := c.unwritable(partitions); codes != nil {
 			c.reply(call.Token, addPartitionsResponse(r, func(tp TopicPartition) int16 {
 				if code, ok := codes[tp]; ok {
 					return code
@@ -57,8 +57,8 @@ func appendTopic(dst []TopicPartition, topic string, partitions []int32) []Topic
 	return dst
 }
 
-// impossible returns an error code for each partition that no client can write to, or nil.
-func (c *Coordinator) impossible(partitions []TopicPartition) map[TopicPartition]int16 {
+// unwritable returns an error code for each partition that no client can write to, or nil.
+func (c *Coordinator) unwritable(partitions []TopicPartition) map[TopicPartition]int16 {
 	var codes map[TopicPartition]int16
 	for _, tp := range partitions {
 		code := codeNone
@@ -91,14 +91,14 @@ func (c *Coordinator) addOffsets(call Call, r *kmsg.AddOffsetsToTxnRequest) {
 // add adds partitions to the producer's transaction. It checks for an ending transaction before it
 // checks the producer, which may know its next ID before the record shows it.
 func (c *Coordinator) add(call Call, r kmsg.Request, id string, p Producer, partitions []TopicPartition, clientVersion int16) {
-	t := c.present(id, call.NowMs)
+	t := c.current(id, call.NowMs)
 	switch {
 	case !isID(id):
 		c.refuse(call, r, codeInvalidRequest)
 	case t == nil:
 		c.refuse(call, r, codeInvalidProducerIDMapping)
 	case t.ending():
-		c.activate(id).goesOn = t.Producer == p && clientVersion == oldClient
+		c.activate(id).beginRejected = t.Producer == p && clientVersion == oldClient
 		c.refuse(call, r, codeConcurrentTransactions)
 	case t.Producer.ID != p.ID:
 		c.refuse(call, r, codeInvalidProducerIDMapping)

@@ -114,11 +114,11 @@ type marking struct {
 
 // active is the leader's in-memory state of an ID. Idle IDs have none.
 type active struct {
-	inFlight *write
-	marking  *marking
-	sinceMs  int64             // when the open transaction began, in Call.NowMs time
-	armed    [timerKinds]int64 // deadline of the pending Timer of each kind, or 0
-	goesOn   bool              // an old client's attempt to begin its next transaction was rejected
+	inFlight      *write
+	marking       *marking
+	sinceMs       int64             // when the open transaction began, in Call.NowMs time
+	armed         [timerKinds]int64 // deadline of the pending Timer of each kind, or 0
+	beginRejected bool              // an old client's attempt to begin its next transaction was rejected
 }
 
 // Coordinator decides for the transactional ids of one partition while its node leads the
@@ -278,9 +278,9 @@ func (c *Coordinator) Finish(id string, nowMs int64) Effects {
 	return c.take()
 }
 
-// present returns the state that an ID's next record builds on: the last record, or the one that
+// current returns the state that an ID's next record builds on: the last record, or the one that
 // Finish would write.
-func (c *Coordinator) present(id string, nowMs int64) *Transaction {
+func (c *Coordinator) current(id string, nowMs int64) *Transaction {
 	t, a := c.state.txns[id], c.active[id]
 	if t != nil && a != nil && a.marking != nil && len(a.marking.left) == 0 {
 		return t.completed(c.stampMs(nowMs))
@@ -302,12 +302,12 @@ func (c *Coordinator) follow(id string, a *active, nowMs, pauseMs int64) {
 	switch {
 	case t == nil || t.resting():
 		a.marking, a.sinceMs = nil, 0
-		a.goesOn = a.goesOn && t != nil && t.State != empty
+		a.beginRejected = a.beginRejected && t != nil && t.State != empty
 	case t.State == ongoing:
 		if a.marking != nil { // the previous transaction's completion had no record of its own
 			a.marking, a.sinceMs = nil, 0
 		}
-		a.goesOn = false
+		a.beginRejected = false
 		if a.sinceMs == 0 {
 			a.sinceMs = nowMs
 		}

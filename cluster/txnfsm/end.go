@@ -5,7 +5,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // endTxn decides the outcome of a transaction and responds once that is in the log. The markers
 // follow.
 func (c *Coordinator) endTxn(call Call, r *kmsg.EndTxnRequest) {
-	t := c.present(r.TransactionalID, call.NowMs)
+	t := c.current(r.TransactionalID, call.NowMs)
 	switch {
 	case !isID(r.TransactionalID):
 		c.refuse(call, r, codeInvalidRequest)
@@ -32,7 +32,7 @@ func (c *Coordinator) endOld(call Call, r *kmsg.EndTxnRequest, t *Transaction, p
 		c.change(call, r.TransactionalID, r, t.ended(r.Commit, c.stampMs(call.NowMs)), ErrorResponse(r, codeNone))
 	case t.State == completed(r.Commit):
 		c.refuse(call, r, codeNone)
-	case !r.Commit && c.active[r.TransactionalID] != nil && c.active[r.TransactionalID].goesOn:
+	case !r.Commit && c.active[r.TransactionalID] != nil && c.active[r.TransactionalID].beginRejected:
 		// The client aborts its next transaction, to which nothing could be added yet. librdkafka
 		// would treat an error as fatal.
 		c.refuse(call, r, codeNone)

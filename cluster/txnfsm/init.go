@@ -13,7 +13,7 @@ func isID(id string) bool { return id != "" && len(id) <= math.MaxInt16 }
 // aborts their open transaction, which is also how admins force a transaction to end. A producer
 // that sends its current ID and epoch is recovering from an error (KIP-360).
 func (c *Coordinator) initProducerID(call Call, r *kmsg.InitProducerIDRequest) {
-	named := nobody
+	named := unsetProducer
 	if r.Version >= 3 {
 		named = Producer{ID: r.ProducerID, Epoch: r.ProducerEpoch}
 	}
@@ -36,20 +36,20 @@ func (c *Coordinator) initProducerID(call Call, r *kmsg.InitProducerIDRequest) {
 }
 
 func (c *Coordinator) takeOver(call Call, r *kmsg.InitProducerIDRequest, id string, named Producer) {
-	t, stampMs := c.present(id, call.NowMs), c.stampMs(call.NowMs)
+	t, stampMs := c.current(id, call.NowMs), c.stampMs(call.NowMs)
 	grant := func(p, last Producer) {
 		c.change(call, id, r, initialized(p, last, r.TransactionTimeoutMillis, stampMs), initialize(r, p))
 	}
 	switch {
 	case t == nil:
 		if next, ok := c.producerID(); ok {
-			grant(Producer{ID: next}, nobody)
+			grant(Producer{ID: next}, unsetProducer)
 		}
 	case t.ending():
 		c.refuse(call, r, codeConcurrentTransactions)
 	case t.was(named) && t.resting(): // a repeated request
 		grant(t.Producer, t.Last)
-	case named != nobody && named != t.Producer:
+	case named != unsetProducer && named != t.Producer:
 		c.refuse(call, r, codeProducerFenced)
 	case t.State == ongoing:
 		// The client retries and gets the ID once the transaction has ended.

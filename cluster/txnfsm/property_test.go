@@ -111,10 +111,10 @@ func runHistory(rt *rapid.T) {
 	}
 	h.hold = rapid.Bool().Draw(rt, "hold")
 	if epoch := int16(rapid.SampledFrom([]int{0, 32763, 32765}).Draw(rt, "epoch")); epoch > 0 {
-		h.write(record("t", initialized(Producer{7, epoch}, nobody, 1000, h.nowMs)))
+		h.write(record("t", initialized(Producer{7, epoch}, unsetProducer, 1000, h.nowMs)))
 	}
 	for i := range 4 {
-		h.clients = append(h.clients, &client{id: []string{"t", "t", "u", "u"}[i], epochs: i%2 == 0, p: nobody, txn: h.begin()})
+		h.clients = append(h.clients, &client{id: []string{"t", "t", "u", "u"}[i], epochs: i%2 == 0, p: unsetProducer, txn: h.begin()})
 	}
 	for i := range rapid.SampledFrom([]int{30, 300, 300}).Draw(rt, "steps") {
 		h.step()
@@ -198,7 +198,7 @@ func (h *history) init(cl *client) {
 	if cl.waits {
 		return
 	}
-	named := nobody
+	named := unsetProducer
 	if cl.epochs && rapid.Bool().Draw(h.rt, "named") {
 		named = cl.p
 	}
@@ -210,7 +210,7 @@ func (h *history) init(cl *client) {
 			h.use(cl, p)
 			h.holder[cl.id], cl.txn, cl.end = cl, h.begin(), nil
 		case codeProducerFenced:
-			cl.p = nobody
+			cl.p = unsetProducer
 		}
 	})
 }
@@ -222,7 +222,7 @@ func (cl *client) failed(code int16) {
 	case codeProducerFenced, codeInvalidProducerEpoch, codeInvalidProducerIDMapping, codeTransactionAbortable:
 		cl.txn.broken = true
 	default:
-		cl.p = nobody
+		cl.p = unsetProducer
 	}
 }
 
@@ -230,7 +230,7 @@ func (cl *client) failed(code int16) {
 // coordinator has agreed.
 func (h *history) produce(cl *client) {
 	tp := rapid.SampledFrom([]TopicPartition{a0, a1, b0}).Draw(h.rt, "partition")
-	if cl.waits || cl.p == nobody || cl.end != nil || cl.txn.broken {
+	if cl.waits || cl.p == unsetProducer || cl.end != nil || cl.txn.broken {
 		return
 	}
 	wr := h.writer(tp, cl.p.ID)
@@ -296,7 +296,7 @@ func (h *history) append(b batch) {
 }
 
 func (h *history) endTxn(cl *client) {
-	if cl.waits || cl.p == nobody {
+	if cl.waits || cl.p == unsetProducer {
 		return
 	}
 	if cl.end == nil {
@@ -315,7 +315,7 @@ func (h *history) endTxn(cl *client) {
 	h.request(cl, r, func(code int16, p Producer) {
 		if code != codeNone {
 			if cl.failed(code); ended.broken {
-				cl.p = nobody
+				cl.p = unsetProducer
 			}
 			return
 		}

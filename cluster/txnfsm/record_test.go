@@ -23,7 +23,7 @@ func TestRecordsAreKafkas(t *testing.T) {
 		"Empty": {
 			value: "0001 0000000000000007 0005 0000ea60 00 00 0000000000000009 ffffffffffffffff 00",
 			want: Transaction{
-				State: empty, Producer: Producer{7, 5}, Last: nobody, NextProducerID: NoProducer, TimeoutMs: 60_000, UpdateMs: 9, StartMs: -1,
+				State: empty, Producer: Producer{7, 5}, Last: unsetProducer, NextProducerID: NoProducer, TimeoutMs: 60_000, UpdateMs: 9, StartMs: -1,
 			},
 		},
 		"PrepareCommit of transaction.version 2, epochs run out": {
@@ -39,13 +39,13 @@ func TestRecordsAreKafkas(t *testing.T) {
 		"CompleteAbort": {
 			value: "0001 0000000000000007 0005 0000ea60 05 01 0000000000000009 0000000000000008 00",
 			want: Transaction{
-				State: completeAbort, Producer: Producer{7, 5}, Last: nobody, NextProducerID: NoProducer, TimeoutMs: 60_000, UpdateMs: 9, StartMs: 8,
+				State: completeAbort, Producer: Producer{7, 5}, Last: unsetProducer, NextProducerID: NoProducer, TimeoutMs: 60_000, UpdateMs: 9, StartMs: 8,
 			},
 		},
 		"Ongoing of Kafka 3": {
 			value: "0000 0000000000000007 0005 0000ea60 01 00000001 0001 61 00000001 00000000 0000000000000009 0000000000000008",
 			want: Transaction{
-				State: ongoing, Producer: Producer{7, 5}, Last: nobody, NextProducerID: NoProducer, TimeoutMs: 60_000,
+				State: ongoing, Producer: Producer{7, 5}, Last: unsetProducer, NextProducerID: NoProducer, TimeoutMs: 60_000,
 				Partitions: []TopicPartition{a0}, UpdateMs: 9, StartMs: 8,
 			},
 			old: true,
@@ -84,7 +84,7 @@ func TestLastEpochIsInATagOfOurs(t *testing.T) {
 }
 
 func TestReplaySkipsWhatItCannotRead(t *testing.T) {
-	good := record("t", at(ongoing, 5, nobody))
+	good := record("t", at(ongoing, 5, unsetProducer))
 	s, before := NewState(), NewState()
 	require.NoError(t, s.Replay(0, good.Key, good.Value))
 	require.NoError(t, before.Replay(0, good.Key, good.Value))
@@ -129,7 +129,7 @@ func TestReplaySkipsWhatItCannotRead(t *testing.T) {
 // and a coordinator goes on from it.
 func FuzzReplay(f *testing.F) {
 	for _, txn := range []*Transaction{
-		at(empty, 5, Producer{7, 4}), at(ongoing, 32766, nobody), at(prepareCommit, 32767, nobody), at(completeAbort, 0, Producer{6, 32766}),
+		at(empty, 5, Producer{7, 4}), at(ongoing, 32766, unsetProducer), at(prepareCommit, 32767, unsetProducer), at(completeAbort, 0, Producer{6, 32766}),
 	} {
 		r := record("t", txn)
 		f.Add(r.Key, r.Value)

@@ -59,7 +59,7 @@ type Producer struct {
 	Epoch int16
 }
 
-var nobody = Producer{ID: NoProducer, Epoch: NoProducer}
+var unsetProducer = Producer{ID: NoProducer, Epoch: NoProducer}
 
 // exhausted reports whether the producer has no epochs left and needs a new ID.
 func (p Producer) exhausted() bool { return p.Epoch >= highestEpoch }
@@ -101,6 +101,7 @@ type Transaction struct {
 // ending reports whether the outcome is decided but markers may be missing.
 func (t *Transaction) ending() bool { return t.State == prepareCommit || t.State == prepareAbort }
 
+// resting reports whether no transaction is open or ending.
 func (t *Transaction) resting() bool { return t.State != ongoing && !t.ending() }
 
 // was reports whether p is the current owner's previous identity.

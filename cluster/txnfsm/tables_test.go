@@ -84,14 +84,14 @@ func result(resp kmsg.Response) (code int16, p Producer) {
 		return r.ErrorCode, Producer{r.ProducerID, r.ProducerEpoch}
 	case *kmsg.AddPartitionsToTxnResponse:
 		if r.Version < brokersVersion {
-			return r.Topics[0].Partitions[0].ErrorCode, nobody
+			return r.Topics[0].Partitions[0].ErrorCode, unsetProducer
 		}
-		return r.Transactions[0].Topics[0].Partitions[0].ErrorCode, nobody
+		return r.Transactions[0].Topics[0].Partitions[0].ErrorCode, unsetProducer
 	case *kmsg.AddOffsetsToTxnResponse:
-		return r.ErrorCode, nobody
+		return r.ErrorCode, unsetProducer
 	case *kmsg.EndTxnResponse:
 		if r.Version < 5 {
-			return r.ErrorCode, nobody
+			return r.ErrorCode, unsetProducer
 		}
 		return r.ErrorCode, Producer{r.ProducerID, r.ProducerEpoch}
 	}
@@ -125,7 +125,7 @@ func (r *row) run(t *testing.T) {
 	code, answer := result(w.answers[token])
 	require.Equal(t, r.code, code)
 	if r.answer == (Producer{}) {
-		r.answer = nobody
+		r.answer = unsetProducer
 	}
 	require.Equal(t, r.answer, answer)
 	if r.now == (Producer{}) {
@@ -148,47 +148,47 @@ func runRows(t *testing.T, rows []row) {
 func TestInitProducerID(t *testing.T) {
 	last := Producer{7, 4}
 	rows := []row{
-		{name: "unknown id", req: initRequest(4, nobody), answer: Producer{1001, 0}, to: empty, now: Producer{1001, 0}},
+		{name: "unknown id", req: initRequest(4, unsetProducer), answer: Producer{1001, 0}, to: empty, now: Producer{1001, 0}},
 		{name: "unknown id, names a producer", req: initRequest(4, Producer{7, 3}), answer: Producer{1001, 0}, to: empty, now: Producer{1001, 0}},
 		{name: "only an id is named", req: initRequest(4, Producer{7, -1}), code: codeInvalidRequest},
 		{name: "only an epoch is named", req: initRequest(4, Producer{-1, 7}), code: codeInvalidRequest},
-		{name: "PrepareCommit", from: at(prepareCommit, 5, last), req: initRequest(4, nobody), code: codeConcurrentTransactions},
+		{name: "PrepareCommit", from: at(prepareCommit, 5, last), req: initRequest(4, unsetProducer), code: codeConcurrentTransactions},
 		{name: "PrepareAbort", from: at(prepareAbort, 5, last), req: initRequest(4, Producer{7, 5}), code: codeConcurrentTransactions},
-		{name: "Ongoing fences", from: at(ongoing, 5, nobody), req: initRequest(4, nobody), code: codeConcurrentTransactions, to: prepareAbort, now: Producer{7, 6}},
-		{name: "Ongoing, by its owner", from: at(ongoing, 5, nobody), req: initRequest(4, Producer{7, 5}), code: codeConcurrentTransactions, to: prepareAbort, now: Producer{7, 6}},
+		{name: "Ongoing fences", from: at(ongoing, 5, unsetProducer), req: initRequest(4, unsetProducer), code: codeConcurrentTransactions, to: prepareAbort, now: Producer{7, 6}},
+		{name: "Ongoing, by its owner", from: at(ongoing, 5, unsetProducer), req: initRequest(4, Producer{7, 5}), code: codeConcurrentTransactions, to: prepareAbort, now: Producer{7, 6}},
 		{name: "Ongoing, by a fenced one", from: at(ongoing, 5, last), req: initRequest(4, last), code: codeProducerFenced},
-		{name: "Ongoing, exhausted", from: at(ongoing, 32766, nobody), req: initRequest(4, nobody), code: codeConcurrentTransactions, to: prepareAbort, now: Producer{7, 32767}},
+		{name: "Ongoing, exhausted", from: at(ongoing, 32766, unsetProducer), req: initRequest(4, unsetProducer), code: codeConcurrentTransactions, to: prepareAbort, now: Producer{7, 32767}},
 	}
 	for _, state := range []kmsg.TransactionState{empty, completeCommit, completeAbort} {
 		s := state.String()
 		rows = append(rows, []row{
-			{name: s, from: at(state, 5, last), req: initRequest(4, nobody), answer: Producer{7, 6}, to: empty, now: Producer{7, 6}},
+			{name: s, from: at(state, 5, last), req: initRequest(4, unsetProducer), answer: Producer{7, 6}, to: empty, now: Producer{7, 6}},
 			{name: s + ", version without names", from: at(state, 5, last), req: initRequest(2, Producer{9, 9}), answer: Producer{7, 6}, to: empty, now: Producer{7, 6}},
 			{name: s + ", names the present epoch", from: at(state, 5, last), req: initRequest(4, Producer{7, 5}), answer: Producer{7, 6}, to: empty, now: Producer{7, 6}},
 			{name: s + ", names the last epoch", from: at(state, 5, last), req: initRequest(4, last), answer: Producer{7, 5}, to: empty, now: Producer{7, 5}},
-			{name: s + ", last epoch of another owner", from: at(state, 5, nobody), req: initRequest(4, last), code: codeProducerFenced},
+			{name: s + ", last epoch of another owner", from: at(state, 5, unsetProducer), req: initRequest(4, last), code: codeProducerFenced},
 			{name: s + ", names an older epoch", from: at(state, 5, last), req: initRequest(4, Producer{7, 3}), code: codeProducerFenced},
 			{name: s + ", names a future epoch", from: at(state, 5, last), req: initRequest(4, Producer{7, 6}), code: codeProducerFenced},
 			{name: s + ", names another id", from: at(state, 5, last), req: initRequest(4, Producer{8, 5}), code: codeProducerFenced},
 			{name: s + ", fenced, old version", from: at(state, 5, last), req: initRequest(3, Producer{8, 5}), code: codeInvalidProducerEpoch},
-			{name: s + ", exhausted", from: at(state, 32766, nobody), req: initRequest(4, nobody), answer: Producer{1001, 0}, to: empty, now: Producer{1001, 0}},
-			{name: s + ", exhausted, names itself", from: at(state, 32766, nobody), req: initRequest(4, Producer{7, 32766}), answer: Producer{1001, 0}, to: empty, now: Producer{1001, 0}},
+			{name: s + ", exhausted", from: at(state, 32766, unsetProducer), req: initRequest(4, unsetProducer), answer: Producer{1001, 0}, to: empty, now: Producer{1001, 0}},
+			{name: s + ", exhausted, names itself", from: at(state, 32766, unsetProducer), req: initRequest(4, Producer{7, 32766}), answer: Producer{1001, 0}, to: empty, now: Producer{1001, 0}},
 			{name: s + ", names the id before", from: at(state, 0, Producer{6, 32766}), req: initRequest(4, Producer{6, 32766}), answer: Producer{7, 0}, to: empty, now: Producer{7, 0}},
-			{name: s + ", last one", from: at(state, 32765, nobody), req: initRequest(4, nobody), answer: Producer{7, 32766}, to: empty, now: Producer{7, 32766}},
+			{name: s + ", last one", from: at(state, 32765, unsetProducer), req: initRequest(4, unsetProducer), answer: Producer{7, 32766}, to: empty, now: Producer{7, 32766}},
 		}...)
 	}
 	for _, timeout := range []int32{-1, 0, 15*60*1000 + 1} {
-		r := initRequest(4, nobody)
+		r := initRequest(4, unsetProducer)
 		r.TransactionTimeoutMillis = timeout
 		rows = append(rows, row{name: fmt.Sprintf("timeout %d", timeout), req: r, code: codeInvalidTransactionTimeout})
 	}
-	none := initRequest(4, nobody)
+	none := initRequest(4, unsetProducer)
 	none.TransactionalID = new("")
 	rows = append(rows, row{name: "empty id", req: none, code: codeInvalidRequest})
-	plain := initRequest(4, nobody)
+	plain := initRequest(4, unsetProducer)
 	plain.TransactionalID, plain.TransactionTimeoutMillis = nil, -1
 	rows = append(rows, row{name: "no id", req: plain, answer: Producer{1001, 0}})
-	long := initRequest(4, nobody)
+	long := initRequest(4, unsetProducer)
 	long.TransactionalID = new(string(make([]byte, 40_000)))
 	rows = append(rows, row{name: "id too long for the log", req: long, code: codeInvalidRequest})
 	runRows(t, rows)
@@ -204,29 +204,29 @@ func TestAddPartitions(t *testing.T) {
 	} {
 		rows := []row{
 			{name: "unknown id", req: req(p), code: codeInvalidProducerIDMapping},
-			{name: "PrepareCommit", from: at(prepareCommit, 5, nobody), req: req(old), code: codeConcurrentTransactions},
-			{name: "PrepareAbort", from: at(prepareAbort, 5, nobody), req: req(Producer{8, 0}), code: codeConcurrentTransactions},
-			{name: "Ongoing", from: at(ongoing, 5, nobody), req: req(p), to: ongoing, now: p},
+			{name: "PrepareCommit", from: at(prepareCommit, 5, unsetProducer), req: req(old), code: codeConcurrentTransactions},
+			{name: "PrepareAbort", from: at(prepareAbort, 5, unsetProducer), req: req(Producer{8, 0}), code: codeConcurrentTransactions},
+			{name: "Ongoing", from: at(ongoing, 5, unsetProducer), req: req(p), to: ongoing, now: p},
 		}
 		for _, state := range []kmsg.TransactionState{empty, ongoing, completeCommit, completeAbort} {
 			rows = append(rows, []row{
-				{name: state.String() + ", other id", from: at(state, 5, nobody), req: req(Producer{8, 5}), code: codeInvalidProducerIDMapping},
-				{name: state.String() + ", lower epoch", from: at(state, 5, nobody), req: req(old), code: codeProducerFenced},
-				{name: state.String() + ", higher epoch", from: at(state, 5, nobody), req: req(Producer{7, 6}), code: codeProducerFenced},
-				{name: state.String() + ", owner", from: at(state, 5, nobody), req: req(p), to: ongoing, now: p},
+				{name: state.String() + ", other id", from: at(state, 5, unsetProducer), req: req(Producer{8, 5}), code: codeInvalidProducerIDMapping},
+				{name: state.String() + ", lower epoch", from: at(state, 5, unsetProducer), req: req(old), code: codeProducerFenced},
+				{name: state.String() + ", higher epoch", from: at(state, 5, unsetProducer), req: req(Producer{7, 6}), code: codeProducerFenced},
+				{name: state.String() + ", owner", from: at(state, 5, unsetProducer), req: req(p), to: ongoing, now: p},
 			}...)
 		}
 		t.Run(name, func(t *testing.T) { runRows(t, rows) })
 	}
 	runRows(t, []row{
-		{name: "there already", from: at(ongoing, 5, nobody), req: addRequest(3, p, a0)},
-		{name: "there already, broker", from: at(ongoing, 5, nobody), req: addRequest(4, p, a0)},
-		{name: "old client is fenced", from: at(ongoing, 5, nobody), req: addRequest(1, old, a0), code: codeInvalidProducerEpoch},
-		{name: "old client is fenced, offsets", from: at(ongoing, 5, nobody), req: offsetsRequest(1, old), code: codeInvalidProducerEpoch},
-		{name: "unknown topic", from: at(ongoing, 5, nobody), req: addRequest(3, p, TopicPartition{Topic: "c"}, a1), code: codeUnknownTopicOrPartition},
-		{name: "unknown partition", from: at(ongoing, 5, nobody), req: addRequest(3, p, TopicPartition{Topic: "a", Partition: 3}, a1), code: codeUnknownTopicOrPartition},
-		{name: "internal topic", from: at(ongoing, 5, nobody), req: addRequest(3, p, TopicPartition{Topic: offsetsTopic}, a1), code: codeTopicAuthorizationFailed},
-		{name: "beside an unknown one", from: at(ongoing, 5, nobody), req: addRequest(3, p, a1, TopicPartition{Topic: "c"}), code: codeOperationNotAttempted},
+		{name: "there already", from: at(ongoing, 5, unsetProducer), req: addRequest(3, p, a0)},
+		{name: "there already, broker", from: at(ongoing, 5, unsetProducer), req: addRequest(4, p, a0)},
+		{name: "old client is fenced", from: at(ongoing, 5, unsetProducer), req: addRequest(1, old, a0), code: codeInvalidProducerEpoch},
+		{name: "old client is fenced, offsets", from: at(ongoing, 5, unsetProducer), req: offsetsRequest(1, old), code: codeInvalidProducerEpoch},
+		{name: "unknown topic", from: at(ongoing, 5, unsetProducer), req: addRequest(3, p, TopicPartition{Topic: "c"}, a1), code: codeUnknownTopicOrPartition},
+		{name: "unknown partition", from: at(ongoing, 5, unsetProducer), req: addRequest(3, p, TopicPartition{Topic: "a", Partition: 3}, a1), code: codeUnknownTopicOrPartition},
+		{name: "internal topic", from: at(ongoing, 5, unsetProducer), req: addRequest(3, p, TopicPartition{Topic: offsetsTopic}, a1), code: codeTopicAuthorizationFailed},
+		{name: "beside an unknown one", from: at(ongoing, 5, unsetProducer), req: addRequest(3, p, a1, TopicPartition{Topic: "c"}), code: codeOperationNotAttempted},
 	})
 }
 
@@ -235,15 +235,15 @@ func TestVerify(t *testing.T) {
 	p := Producer{7, 5}
 	rows := []row{
 		{name: "unknown id", req: verifyRequest(p, a0), code: codeInvalidProducerIDMapping},
-		{name: "other id", from: at(ongoing, 5, nobody), req: verifyRequest(Producer{8, 5}, a0), code: codeInvalidProducerIDMapping},
-		{name: "other epoch", from: at(ongoing, 5, nobody), req: verifyRequest(Producer{7, 4}, a0), code: codeProducerFenced},
-		{name: "PrepareCommit", from: at(prepareCommit, 5, nobody), req: verifyRequest(p, a0), code: codeConcurrentTransactions},
-		{name: "PrepareAbort", from: at(prepareAbort, 5, nobody), req: verifyRequest(p, a0), code: codeConcurrentTransactions},
-		{name: "part of it", from: at(ongoing, 5, nobody), req: verifyRequest(p, a0)},
-		{name: "not part of it", from: at(ongoing, 5, nobody), req: verifyRequest(p, a1), code: codeTransactionAbortable},
+		{name: "other id", from: at(ongoing, 5, unsetProducer), req: verifyRequest(Producer{8, 5}, a0), code: codeInvalidProducerIDMapping},
+		{name: "other epoch", from: at(ongoing, 5, unsetProducer), req: verifyRequest(Producer{7, 4}, a0), code: codeProducerFenced},
+		{name: "PrepareCommit", from: at(prepareCommit, 5, unsetProducer), req: verifyRequest(p, a0), code: codeConcurrentTransactions},
+		{name: "PrepareAbort", from: at(prepareAbort, 5, unsetProducer), req: verifyRequest(p, a0), code: codeConcurrentTransactions},
+		{name: "part of it", from: at(ongoing, 5, unsetProducer), req: verifyRequest(p, a0)},
+		{name: "not part of it", from: at(ongoing, 5, unsetProducer), req: verifyRequest(p, a1), code: codeTransactionAbortable},
 	}
 	for _, state := range []kmsg.TransactionState{empty, completeCommit, completeAbort} {
-		rows = append(rows, row{name: state.String(), from: at(state, 5, nobody), req: verifyRequest(p, a0), code: codeTransactionAbortable})
+		rows = append(rows, row{name: state.String(), from: at(state, 5, unsetProducer), req: verifyRequest(p, a0), code: codeTransactionAbortable})
 	}
 	runRows(t, rows)
 }
@@ -261,8 +261,8 @@ func TestEndTxn(t *testing.T) {
 		{name: "Ongoing, abort", from: at(ongoing, 5, last), req: endRequest(5, p, abort), answer: next, to: prepareAbort, now: next},
 		{name: "Ongoing, exhausted", from: at(ongoing, 32766, last), req: endRequest(5, Producer{7, 32766}, commit), answer: Producer{1001, 0}, to: prepareCommit, now: Producer{7, 32767}},
 		{name: "CompleteAbort, exhausted", from: at(completeAbort, 32766, last), req: endRequest(5, Producer{7, 32766}, abort), answer: Producer{1001, 0}, to: completeAbort, now: Producer{1001, 0}},
-		{name: "no producer", from: at(completeCommit, 5, nobody), req: endRequest(5, nobody, commit), code: codeInvalidProducerIDMapping},
-		{name: "taken over", from: at(completeAbort, 5, nobody), req: endRequest(5, last, abort), code: codeProducerFenced},
+		{name: "no producer", from: at(completeCommit, 5, unsetProducer), req: endRequest(5, unsetProducer, commit), code: codeInvalidProducerIDMapping},
+		{name: "taken over", from: at(completeAbort, 5, unsetProducer), req: endRequest(5, last, abort), code: codeProducerFenced},
 	}
 	for _, state := range []kmsg.TransactionState{empty, completeCommit, completeAbort} {
 		rows = append(rows,
@@ -305,22 +305,22 @@ func TestEndTxnOfOldClients(t *testing.T) {
 	const commit, abort = true, false
 	rows := []row{
 		{name: "unknown id", req: endRequest(4, p, commit), code: codeInvalidProducerIDMapping},
-		{name: "Ongoing, commit", from: at(ongoing, 5, nobody), req: endRequest(4, p, commit), to: prepareCommit, now: p},
-		{name: "Ongoing, abort", from: at(ongoing, 5, nobody), req: endRequest(0, p, abort), to: prepareAbort, now: p},
-		{name: "Ongoing, exhausted", from: at(ongoing, 32766, nobody), req: endRequest(4, Producer{7, 32766}, commit), to: prepareCommit, now: Producer{7, 32766}},
-		{name: "PrepareCommit", from: at(prepareCommit, 5, nobody), req: endRequest(4, p, commit), code: codeConcurrentTransactions},
-		{name: "PrepareAbort", from: at(prepareAbort, 5, nobody), req: endRequest(4, p, commit), code: codeConcurrentTransactions},
-		{name: "Empty, commit", from: at(empty, 5, nobody), req: endRequest(4, p, commit), code: codeInvalidTxnState},
-		{name: "Empty, abort", from: at(empty, 5, nobody), req: endRequest(4, p, abort), code: codeInvalidTxnState},
-		{name: "CompleteCommit, commit", from: at(completeCommit, 5, nobody), req: endRequest(4, p, commit)},
-		{name: "CompleteCommit, abort", from: at(completeCommit, 5, nobody), req: endRequest(4, p, abort), code: codeInvalidTxnState},
-		{name: "CompleteAbort, commit", from: at(completeAbort, 5, nobody), req: endRequest(4, p, commit), code: codeInvalidTxnState},
-		{name: "CompleteAbort, abort", from: at(completeAbort, 5, nobody), req: endRequest(4, p, abort)},
-		{name: "fenced, v1", from: at(ongoing, 5, nobody), req: endRequest(1, Producer{7, 4}, abort), code: codeInvalidProducerEpoch},
+		{name: "Ongoing, commit", from: at(ongoing, 5, unsetProducer), req: endRequest(4, p, commit), to: prepareCommit, now: p},
+		{name: "Ongoing, abort", from: at(ongoing, 5, unsetProducer), req: endRequest(0, p, abort), to: prepareAbort, now: p},
+		{name: "Ongoing, exhausted", from: at(ongoing, 32766, unsetProducer), req: endRequest(4, Producer{7, 32766}, commit), to: prepareCommit, now: Producer{7, 32766}},
+		{name: "PrepareCommit", from: at(prepareCommit, 5, unsetProducer), req: endRequest(4, p, commit), code: codeConcurrentTransactions},
+		{name: "PrepareAbort", from: at(prepareAbort, 5, unsetProducer), req: endRequest(4, p, commit), code: codeConcurrentTransactions},
+		{name: "Empty, commit", from: at(empty, 5, unsetProducer), req: endRequest(4, p, commit), code: codeInvalidTxnState},
+		{name: "Empty, abort", from: at(empty, 5, unsetProducer), req: endRequest(4, p, abort), code: codeInvalidTxnState},
+		{name: "CompleteCommit, commit", from: at(completeCommit, 5, unsetProducer), req: endRequest(4, p, commit)},
+		{name: "CompleteCommit, abort", from: at(completeCommit, 5, unsetProducer), req: endRequest(4, p, abort), code: codeInvalidTxnState},
+		{name: "CompleteAbort, commit", from: at(completeAbort, 5, unsetProducer), req: endRequest(4, p, commit), code: codeInvalidTxnState},
+		{name: "CompleteAbort, abort", from: at(completeAbort, 5, unsetProducer), req: endRequest(4, p, abort)},
+		{name: "fenced, v1", from: at(ongoing, 5, unsetProducer), req: endRequest(1, Producer{7, 4}, abort), code: codeInvalidProducerEpoch},
 	}
 	for _, state := range []kmsg.TransactionState{empty, ongoing, prepareCommit, prepareAbort, completeCommit, completeAbort} {
 		rows = append(rows,
-			row{name: state.String() + ", other id", from: at(state, 5, nobody), req: endRequest(4, Producer{8, 5}, commit), code: codeInvalidProducerIDMapping},
+			row{name: state.String() + ", other id", from: at(state, 5, unsetProducer), req: endRequest(4, Producer{8, 5}, commit), code: codeInvalidProducerIDMapping},
 			row{name: state.String() + ", other epoch", from: at(state, 5, Producer{7, 4}), req: endRequest(4, Producer{7, 4}, commit), code: codeProducerFenced})
 	}
 	runRows(t, rows)
@@ -330,7 +330,7 @@ func TestEndTxnOfOldClients(t *testing.T) {
 func TestTransactionTimesOut(t *testing.T) {
 	for _, epoch := range []int16{5, 32765, 32766} {
 		w := newWorld(t, Config{})
-		w.write(record("t", at(ongoing, epoch, nobody)))
+		w.write(record("t", at(ongoing, epoch, unsetProducer)))
 		w.failover(false)
 		w.advance(time.Minute - time.Millisecond)
 		require.Equal(t, ongoing, w.state.Transaction("t").State)

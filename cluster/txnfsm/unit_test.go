@@ -21,7 +21,7 @@ func TestConfigDefaults(t *testing.T) {
 // open returns a world in which producer 7 with epoch 5 has a transaction with a0, a1 and b0.
 func open(t *testing.T) *world {
 	w := newWorld(t, Config{})
-	txn := at(ongoing, 5, nobody)
+	txn := at(ongoing, 5, unsetProducer)
 	txn.Partitions = []TopicPartition{a0, a1, b0}
 	w.write(record("t", txn))
 	w.failover(false)
@@ -190,7 +190,7 @@ func TestLateMarkerIsOfNoConcern(t *testing.T) {
 func TestNewLeaderCarriesOn(t *testing.T) {
 	for _, commit := range []bool{true, false} {
 		w := newWorld(t, Config{})
-		w.write(record("t", at(ongoing, 32766, nobody)))
+		w.write(record("t", at(ongoing, 32766, unsetProducer)))
 		w.failover(false)
 		_, next := result(w.answers[w.ask(endRequest(5, Producer{7, 32766}, commit))])
 		require.Equal(t, Producer{1001, 0}, next)
@@ -218,7 +218,7 @@ func TestEpochsRunOutWithAFailoverAtEachStep(t *testing.T) {
 	for step := range transactions * recordsOfEach {
 		for _, written := range []bool{false, true} {
 			w := newWorld(t, Config{})
-			w.write(record("t", at(empty, 32764, nobody)))
+			w.write(record("t", at(empty, 32764, unsetProducer)))
 			w.failover(false)
 			w.hold = true
 			records := 0
@@ -259,7 +259,7 @@ func TestEpochsRunOutWithAFailoverAtEachStep(t *testing.T) {
 // and from then on its last owner succeeds in nothing.
 func TestTakingOverFencesTheLastOwner(t *testing.T) {
 	w := open(t)
-	force := initRequest(4, nobody)
+	force := initRequest(4, unsetProducer)
 	force.TransactionTimeoutMillis = 1
 	require.Equal(t, codeConcurrentTransactions, w.code(w.ask(force)))
 	require.False(t, w.markers[0].Commit)
@@ -294,11 +294,11 @@ func TestRefusedRecordsLeaveNoTrace(t *testing.T) {
 	w := open(t)
 	w.hold = true
 	for range 3 {
-		token := w.ask(initRequest(4, nobody))
+		token := w.ask(initRequest(4, unsetProducer))
 		w.settle("t", codeCoordinatorNotAvailable)
 		require.Equal(t, codeCoordinatorNotAvailable, w.code(token))
 	}
-	token := w.ask(initRequest(4, nobody))
+	token := w.ask(initRequest(4, unsetProducer))
 	w.settle("t", codeNone)
 	require.Equal(t, codeConcurrentTransactions, w.code(token))
 	require.Equal(t, Producer{7, 6}, w.state.Transaction("t").Producer)
@@ -312,7 +312,7 @@ func TestRefusedRecordsLeaveNoTrace(t *testing.T) {
 	require.Equal(t, completeAbort, w.state.Transaction("t").State)
 
 	// An id that was refused is not there.
-	r := initRequest(4, nobody)
+	r := initRequest(4, unsetProducer)
 	r.TransactionalID = new("new")
 	w.ask(r)
 	w.settle("new", codeCoordinatorNotAvailable)
@@ -387,7 +387,7 @@ func TestTimeoutSurvivesFailovers(t *testing.T) {
 // However many transactions an id goes through, its deadlines are few.
 func TestDeadlinesDoNotPileUp(t *testing.T) {
 	w := newWorld(t, Config{})
-	w.ask(initRequest(4, nobody))
+	w.ask(initRequest(4, unsetProducer))
 	for epoch := range int16(200) {
 		w.ask(addRequest(5, Producer{1001, epoch}, a0))
 		w.advance(200 * time.Millisecond)
@@ -402,7 +402,7 @@ func TestDeadlinesDoNotPileUp(t *testing.T) {
 func TestIDsExpire(t *testing.T) {
 	w := newWorld(t, Config{})
 	for i, state := range []kmsg.TransactionState{empty, completeCommit, completeAbort, ongoing, prepareAbort} {
-		txn := at(state, 5, nobody)
+		txn := at(state, 5, unsetProducer)
 		txn.UpdateMs, txn.StartMs = w.nowMs, w.nowMs
 		w.write(record(fmt.Sprint(i), txn))
 	}
@@ -429,7 +429,7 @@ func TestIDsExpire(t *testing.T) {
 func TestStamps(t *testing.T) {
 	w := newWorld(t, Config{})
 	w.c.SetAhead(10, 30)
-	w.ask(initRequest(4, nobody))
+	w.ask(initRequest(4, unsetProducer))
 	require.Equal(t, w.nowMs+30, w.state.Transaction("t").UpdateMs)
 }
 
@@ -452,7 +452,7 @@ func TestDescribeTransactions(t *testing.T) {
 func TestListTransactions(t *testing.T) {
 	w := newWorld(t, Config{})
 	for i, state := range []kmsg.TransactionState{empty, ongoing, prepareCommit, prepareAbort, completeCommit, completeAbort} {
-		txn := at(state, 5, nobody)
+		txn := at(state, 5, unsetProducer)
 		txn.Producer.ID = int64(i)
 		if state != empty {
 			txn.StartMs = w.nowMs - int64(i)*1000
@@ -553,7 +553,7 @@ func TestSplitAndMergeReads(t *testing.T) {
 	require.Equal(t, []string{"z"}, all.UnknownStateFilters)
 	require.Equal(t, int16(14), all.ErrorCode)
 
-	end := endRequest(5, nobody, true)
+	end := endRequest(5, unsetProducer, true)
 	require.Equal(t, kmsg.Response(x), Merge(end, []kmsg.Response{x}))
 	require.Equal(t, end.Key(), Merge(end, nil).Key())
 }
@@ -563,10 +563,10 @@ func TestErrorResponseCarriesTheCode(t *testing.T) {
 	describe := kmsg.NewPtrDescribeTransactionsRequest()
 	describe.TransactionalIDs = []string{"t"}
 	for _, make := range []func(version int16) kmsg.Request{
-		func(v int16) kmsg.Request { return initRequest(v, nobody) },
-		func(v int16) kmsg.Request { return addRequest(v, nobody, a0) },
-		func(v int16) kmsg.Request { return offsetsRequest(v, nobody) },
-		func(v int16) kmsg.Request { return endRequest(v, nobody, true) },
+		func(v int16) kmsg.Request { return initRequest(v, unsetProducer) },
+		func(v int16) kmsg.Request { return addRequest(v, unsetProducer, a0) },
+		func(v int16) kmsg.Request { return offsetsRequest(v, unsetProducer) },
+		func(v int16) kmsg.Request { return endRequest(v, unsetProducer, true) },
 		func(int16) kmsg.Request { return describe },
 		func(v int16) kmsg.Request { return &kmsg.ListTransactionsRequest{Version: v} },
 	} {
@@ -583,22 +583,22 @@ func TestErrorResponseCarriesTheCode(t *testing.T) {
 func TestForeignRequestsAreAnswered(t *testing.T) {
 	w := newWorld(t, Config{})
 	require.Contains(t, w.answers, w.ask(kmsg.NewPtrApiVersionsRequest()))
-	fx := w.c.Decide(Call{Token: 9}, initRequest(6, nobody))
+	fx := w.c.Decide(Call{Token: 9}, initRequest(6, unsetProducer))
 	code, _ := result(fx.Replies[0].Response)
 	require.Equal(t, codeUnsupportedVersion, code)
 	delete(w.topics, offsetsTopic)
-	require.Equal(t, codeCoordinatorNotAvailable, w.code(w.ask(offsetsRequest(4, nobody))))
+	require.Equal(t, codeCoordinatorNotAvailable, w.code(w.ask(offsetsRequest(4, unsetProducer))))
 }
 
 // What was decided for want of a producer id may be repeated, a timeout too.
 func TestProducerIDsAreAskedFor(t *testing.T) {
 	w := newWorld(t, Config{})
-	w.write(record("t", at(ongoing, 32766, nobody)))
+	w.write(record("t", at(ongoing, 32766, unsetProducer)))
 	w.failover(false)
 	w.nowMs += time.Minute.Milliseconds()
 	for range 2 {
 		require.Equal(t, Effects{NeedsProducerID: true}, w.c.Timeout(w.timers[0], w.nowMs))
-		require.Equal(t, Effects{NeedsProducerID: true}, w.c.Decide(Call{NowMs: w.nowMs}, initRequest(4, nobody)))
+		require.Equal(t, Effects{NeedsProducerID: true}, w.c.Decide(Call{NowMs: w.nowMs}, initRequest(4, unsetProducer)))
 	}
 	w.c.Grant(99)
 	w.take(w.c.Timeout(w.timers[0], w.nowMs))

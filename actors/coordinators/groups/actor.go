@@ -15,13 +15,13 @@ const (
 	quietAfter = time.Minute
 )
 
-// PositionsAsked requests the committed positions of all groups. A follower reports none.
-type PositionsAsked struct {
+// GetPositions requests the committed positions of all groups. A follower reports none.
+type GetPositions struct {
 	Reply func([]groupfsm.Position) // must not block, and must ignore a second call
 }
 
 // Fail implements runtime.Failer.
-func (m *PositionsAsked) Fail(error) { m.Reply(nil) }
+func (m *GetPositions) Fail(error) { m.Reply(nil) }
 
 // TopicsDeleted makes a leader remove all offsets of deleted topics. Followers ignore it.
 type TopicsDeleted struct{ Names []string }
@@ -103,14 +103,14 @@ func (c *coordinator) Resign() {
 	c.sweep.Stop()
 	c.report.Stop()
 	c.recount(nil)
-	c.opts.OnStandings(c.opts.Host.Partition, nil)
+	c.opts.OnStatus(c.opts.Host.Partition, nil)
 	c.account()
 }
 
 // Handle implements host.Machine.
 func (c *coordinator) Handle(ctx *runtime.Context, msg any) bool {
 	switch m := msg.(type) {
-	case *PositionsAsked:
+	case *GetPositions:
 		var all []groupfsm.Position
 		if c.groups != nil {
 			all = c.groups.Positions()
@@ -174,7 +174,7 @@ func (c *coordinator) reportGroups(ctx *runtime.Context) {
 		return
 	}
 	c.recount(c.groups.States())
-	c.opts.OnStandings(c.opts.Host.Partition, c.groups.Standings(ctx.Now().Add(-quietAfter).UnixMilli()))
+	c.opts.OnStatus(c.opts.Host.Partition, c.groups.Statuses(ctx.Now().Add(-quietAfter).UnixMilli()))
 	c.report.Reset(reportInterval)
 }
 

@@ -494,7 +494,7 @@ func TestTransactionalBatches(t *testing.T) {
 // TestMetricsCountGroupsByState follows a group through the gauges.
 func TestMetricsCountGroupsByState(t *testing.T) {
 	told := []int{}
-	b := newBench(t, Options{OnStandings: func(partition int32, groups []groupfsm.Standing) {
+	b := newBench(t, Options{OnStatus: func(partition int32, groups []groupfsm.Status) {
 		require.Zero(t, partition)
 		told = append(told, len(groups))
 	}})

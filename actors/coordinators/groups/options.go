@@ -18,9 +18,9 @@ type Options struct {
 	Groups groupfsm.Config
 	// Memory is the node's budget for member metadata. nil means no limit.
 	Memory *Memory
-	// OnStandings receives the status of a partition's groups every 10 s, and nil when the
+	// OnStatus receives the status of a partition's groups every 10 s, and nil when the
 	// leadership ends. It is optional and must not block.
-	OnStandings func(partition int32, groups []groupfsm.Standing)
+	OnStatus func(partition int32, groups []groupfsm.Status)
 	// SweepInterval is offsets.retention.check.interval.ms. Default 10 min.
 	SweepInterval time.Duration
 
@@ -41,8 +41,8 @@ func Props(opts Options) (runtime.Props, error) {
 	if opts.Metrics == nil {
 		opts.Metrics = NewMetrics(nil)
 	}
-	if opts.OnStandings == nil {
-		opts.OnStandings = func(int32, []groupfsm.Standing) {}
+	if opts.OnStatus == nil {
+		opts.OnStatus = func(int32, []groupfsm.Status) {}
 	}
 	if opts.ConfirmTopics == nil {
 		opts.ConfirmTopics = func(done func()) { done() }

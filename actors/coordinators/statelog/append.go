@@ -11,13 +11,13 @@ import (
 	"chronik/cluster/shardfsm"
 )
 
-type appendAsked struct {
+type appendRequest struct {
 	to *runtime.Ref
 	a  Append
 }
 
 // Fail implements runtime.Failer.
-func (m *appendAsked) Fail(error) {
+func (m *appendRequest) Fail(error) {
 	m.to.Send(&Appended{Token: m.a.Token, Code: kerr.CoordinatorNotAvailable.Code})
 }
 
@@ -33,7 +33,7 @@ type appendDone struct {
 func (*appendDone) MessageClass() runtime.Class { return runtime.Reliable }
 
 // append sends a coordinator's batch to its partition.
-func (l *Log) append(m *appendAsked) {
+func (l *Log) append(m *appendRequest) {
 	f := l.byIndex[m.a.Partition]
 	if f == nil || f.leading != m.a.Epoch || f.leadership != m.a.Leadership || f.to != m.to {
 		m.to.Send(&Appended{Token: m.a.Token, Code: kerr.NotCoordinator.Code})
@@ -68,7 +68,7 @@ func (l *Log) appendDone(ctx *runtime.Context, m *appendDone) {
 	f.inFlight--
 	if l.byIndex[f.index] != f { // its leadership has ended
 		if f.inFlight == 0 {
-			delete(l.away, f.handle.ID)
+			delete(l.unhosted, f.handle.ID)
 		}
 		return
 	}

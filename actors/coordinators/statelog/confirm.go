@@ -11,7 +11,7 @@ import (
 	"chronik/actors/shards/commit"
 )
 
-type confirmAsked struct {
+type confirmRequest struct {
 	to         *runtime.Ref
 	index      int32
 	epoch      int32
@@ -20,14 +20,14 @@ type confirmAsked struct {
 }
 
 // Fail implements runtime.Failer.
-func (m *confirmAsked) Fail(error) {
+func (m *confirmRequest) Fail(error) {
 	m.to.Send(&Confirmed{Token: m.token, Code: kerr.CoordinatorNotAvailable.Code})
 }
 
 // confirmed is the result of a round.
 type confirmed struct {
 	shard uint64
-	asked []*confirmAsked
+	asked []*confirmRequest
 	err   error
 }
 
@@ -41,10 +41,10 @@ const confirmTimeout = 5 * time.Second
 // requests made before it began. An unresponsive shard does not delay other shards.
 type rounds struct {
 	running bool
-	next    []*confirmAsked
+	next    []*confirmRequest
 }
 
-func (l *Log) confirm(m *confirmAsked) {
+func (l *Log) confirm(m *confirmRequest) {
 	f := l.byIndex[m.index]
 	if f == nil || f.leading != m.epoch {
 		m.to.Send(&Confirmed{Token: m.token, Code: kerr.NotCoordinator.Code})

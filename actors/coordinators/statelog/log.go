@@ -88,11 +88,11 @@ type feed struct {
 // feeds is the state that survives a restart of the actor: what was delivered and what is in
 // flight.
 type feeds struct {
-	byIndex map[int32]*feed
-	byID    map[uint64]*feed
-	away    map[uint64]*feed       // not hosted, but with appends in flight
-	waiting map[int32]*runtime.Ref // attached while their partition is not hosted
-	numbers uint64                 // the last leadership number issued
+	byIndex  map[int32]*feed
+	byID     map[uint64]*feed
+	unhosted map[uint64]*feed       // not hosted, but with appends in flight
+	waiting  map[int32]*runtime.Ref // attached while their partition is not hosted
+	numbers  uint64                 // the last leadership number issued
 }
 
 // Log is the actor that delivers partitions to coordinators and forwards their appends.
@@ -113,7 +113,7 @@ type Log struct {
 func Producer(opts Options) func() runtime.Actor {
 	opts.EnsureDefaults()
 	shared := &feeds{
-		byIndex: make(map[int32]*feed), byID: make(map[uint64]*feed), away: make(map[uint64]*feed),
+		byIndex: make(map[int32]*feed), byID: make(map[uint64]*feed), unhosted: make(map[uint64]*feed),
 		waiting: make(map[int32]*runtime.Ref),
 	}
 	return func() runtime.Actor {
@@ -139,14 +139,14 @@ func (l *Log) deliverIf(ctx *runtime.Context, chosen func(*feed) bool) {
 }
 
 // Stopping implements runtime.Stopper.
-func (l *Log) Stopping(*runtime.Context) { l.letGo() }
+func (l *Log) Stopping(*runtime.Context) { l.cancelConfirms() }
 
 // Abandon implements runtime.Abandoner.
-func (l *Log) Abandon(*runtime.Context, error) { l.letGo() }
+func (l *Log) Abandon(*runtime.Context, error) { l.cancelConfirms() }
 
-// letGo cancels the confirmations in flight, which then report by message, and fails the queued
+// cancelConfirms cancels the confirmations in flight, which then report by message, and fails the queued
 // ones.
-func (l *Log) letGo() {
+func (l *Log) cancelConfirms() {
 	l.cancel()
 	for _, shardID := range slices.Sorted(maps.Keys(l.confirms)) {
 		for _, c := range l.confirms[shardID].next {
@@ -179,11 +179,11 @@ func (l *Log) Receive(ctx *runtime.Context, msg any) {
 		l.deliverIf(ctx, func(f *feed) bool { return f.failing })
 	case *attach:
 		l.attach(ctx, m.index, m.to)
-	case *appendAsked:
+	case *appendRequest:
 		l.append(m)
 	case *appendDone:
 		l.appendDone(ctx, m)
-	case *confirmAsked:
+	case *confirmRequest:
 		l.confirm(m)
 	case *confirmed:
 		l.confirmed(m)
@@ -196,11 +196,11 @@ func (l *Log) host(ctx *runtime.Context, m Host) {
 	if f := l.byIndex[m.Index]; f != nil {
 		l.unhost(f.handle.ID)
 	}
-	f := l.away[m.Handle.ID]
+	f := l.unhosted[m.Handle.ID]
 	if f == nil {
 		f = &feed{index: m.Index}
 	}
-	delete(l.away, m.Handle.ID)
+	delete(l.unhosted, m.Handle.ID)
 	f.handle, f.to, f.next, f.leading = m.Handle, nil, -1, -1
 	l.byIndex[m.Index] = f
 	l.byID[m.Handle.ID] = f
@@ -221,7 +221,7 @@ func (l *Log) unhost(id uint64) {
 		l.waiting[f.index] = f.to
 	}
 	if f.inFlight > 0 {
-		l.away[id] = f
+		l.unhosted[id] = f
 	}
 }
 
@@ -248,14 +248,14 @@ func (l *Log) deliver(ctx *runtime.Context, f *feed) {
 		f.to.Send(&Restart{Start: f.next})
 	}
 	if f.next < v.HighWatermark() {
-		l.readOn(ctx, f, v)
+		l.readNext(ctx, f, v)
 	}
 	l.lead(f)
 }
 
-// readOn delivers the next part of a log and schedules the rest. A failed read is retried on a
+// readNext delivers the next part of a log and schedules the rest. A failed read is retried on a
 // timer, because otherwise only the next append would trigger it.
-func (l *Log) readOn(ctx *runtime.Context, f *feed, v *partlog.View) {
+func (l *Log) readNext(ctx *runtime.Context, f *feed, v *partlog.View) {
 	if err := v.Read(&l.read, f.next, readBytes, true, v.HighWatermark()); err != nil {
 		if !f.failing {
 			ctx.Logger().Error().Err(err).Int32("partition", f.index).Int64("offset", f.next).Msg("cannot read coordinator state; retrying")

@@ -29,9 +29,9 @@ func (p port) Attach(to *runtime.Ref, partition int32) {
 }
 
 // Append implements Port.
-func (p port) Append(to *runtime.Ref, a Append) { p.ref.Send(&appendAsked{to: to, a: a}) }
+func (p port) Append(to *runtime.Ref, a Append) { p.ref.Send(&appendRequest{to: to, a: a}) }
 
 // Confirm implements Port.
 func (p port) Confirm(to *runtime.Ref, partition, epoch int32, token uint64) {
-	p.ref.Send(&confirmAsked{to: to, index: partition, epoch: epoch, token: token})
+	p.ref.Send(&confirmRequest{to: to, index: partition, epoch: epoch, token: token})
 }

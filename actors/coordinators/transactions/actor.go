@@ -81,7 +81,7 @@ func (c *coordinator) Lead(ctx *runtime.Context) {
 func (c *coordinator) Resign() {
 	c.txns = nil
 	c.check.Stop()
-	c.opts.OnStanding(c.opts.Host.Partition, txnfsm.Standing{})
+	c.opts.OnStatus(c.opts.Host.Partition, txnfsm.Status{})
 }
 
 // Handle implements host.Machine.
@@ -117,7 +117,7 @@ func (c *coordinator) checkAll(ctx *runtime.Context) {
 	nowMs := c.NowMs(ctx)
 	c.cfg = c.opts.Config()
 	c.txns.Configure(c.cfg)
-	c.opts.OnStanding(c.opts.Host.Partition, c.txns.Standing(nowMs-stuckAfter.Milliseconds()))
+	c.opts.OnStatus(c.opts.Host.Partition, c.txns.Status(nowMs-stuckAfter.Milliseconds()))
 	if nowMs-c.sweptMs >= c.cfg.CleanupInterval.Milliseconds() && c.ClockSettled() {
 		c.sweptMs = nowMs
 		for _, id := range c.state.IDs() {

@@ -16,11 +16,11 @@ type Options struct {
 	// TopicPartitions is the number of partitions that __transaction_state is created with.
 	// Default 50.
 	TopicPartitions int32
-	// OnEnd is called for each transaction that has ended. OnStanding receives the status of a
+	// OnEnd is called for each transaction that has ended. OnStatus receives the status of a
 	// partition's transactions every 10 s, and the zero value when the leadership ends. Both are
 	// optional and must not block.
-	OnEnd      func(how txnfsm.End)
-	OnStanding func(partition int32, s txnfsm.Standing)
+	OnEnd    func(how txnfsm.End)
+	OnStatus func(partition int32, s txnfsm.Status)
 
 	// Host identifies the partition and its log. An append that this log reports as failed must
 	// never apply.
@@ -45,8 +45,8 @@ func Props(opts Options) (runtime.Props, error) {
 	if opts.OnEnd == nil {
 		opts.OnEnd = func(txnfsm.End) {}
 	}
-	if opts.OnStanding == nil {
-		opts.OnStanding = func(int32, txnfsm.Standing) {}
+	if opts.OnStatus == nil {
+		opts.OnStatus = func(int32, txnfsm.Status) {}
 	}
 	return opts.Host.Props(class, func() runtime.Actor {
 		c := &coordinator{opts: opts}

@@ -40,7 +40,7 @@ func request(api protocol.APIKey, waited time.Duration) conn.Unanswered {
 func TestSymptomsAreToldInTime(t *testing.T) {
 	behind := []groupfsm.Commit{{TopicPartition: groupfsm.TopicPartition{Topic: "orders", Partition: 2}, Offset: 7}}
 	group := func(s groupfsm.GroupState, behind []groupfsm.Commit) Facts {
-		return Facts{Groups: []Group{{Standing: groupfsm.Standing{Group: "g", State: s}, Behind: behind}}}
+		return Facts{Groups: []Group{{Status: groupfsm.Status{Group: "g", State: s}, Behind: behind}}}
 	}
 	led := func(sh Shard, change func(*Shard)) Facts {
 		change(&sh)
@@ -139,7 +139,7 @@ func TestSymptomsThatPassAreNotTold(t *testing.T) {
 		f.Now = noon.Add(time.Duration(i) * time.Second)
 		require.Empty(t, r.Examine(f))
 	}
-	slow := &Facts{Groups: []Group{{Standing: groupfsm.Standing{Group: "g", State: groupfsm.Stable}, Behind: make([]groupfsm.Commit, 1)}}}
+	slow := &Facts{Groups: []Group{{Status: groupfsm.Status{Group: "g", State: groupfsm.Stable}, Behind: make([]groupfsm.Commit, 1)}}}
 	for i := range 1000 {
 		slow.Groups[0].Behind[0].Offset = int64(i / 100)
 		slow.Now = noon.Add(time.Duration(i) * time.Second)

@@ -81,7 +81,7 @@ type Shard struct {
 
 // Group is a consumer group with members that this node coordinates.
 type Group struct {
-	groupfsm.Standing
+	groupfsm.Status
 	// Behind are those of its quiet partitions that have records for it.
 	Behind []groupfsm.Commit
 }

@@ -84,7 +84,7 @@ func (x *Monitor) groupFacts() (out []doctor.Group) {
 	x.mu.Unlock()
 	image := x.Image.Load()
 	for _, s := range all {
-		g := doctor.Group{Standing: s}
+		g := doctor.Group{Status: s}
 		for _, c := range s.Quiet {
 			if end, ok := x.endOf(image, c.TopicPartition); ok && end > c.Offset {
 				g.Behind = append(g.Behind, c)

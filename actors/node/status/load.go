@@ -108,7 +108,7 @@ func (x *Monitor) positions() (out []groupfsm.Position) {
 	var mu sync.Mutex // guards told
 	told, all := make(map[int][]groupfsm.Position), make(chan struct{})
 	for i, ref := range refs {
-		ref.Send(&groups.PositionsAsked{Reply: func(positions []groupfsm.Position) {
+		ref.Send(&groups.GetPositions{Reply: func(positions []groupfsm.Position) {
 			mu.Lock()
 			defer mu.Unlock()
 			if _, again := told[i]; !again { // a failing coordinator may reply twice

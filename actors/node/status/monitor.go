@@ -93,12 +93,12 @@ type Monitor struct {
 	stalled  atomic.Pointer[[]uint64] // shards without a leader beyond leaderlessGrace; nil for none
 
 	mu        sync.Mutex
-	standings map[int32][]groupfsm.Standing // by partition of __consumer_offsets
+	standings map[int32][]groupfsm.Status // by partition of __consumer_offsets
 }
 
 // New returns a Monitor and registers its peer methods. more adds facts about the node's clients.
 func New(deps Deps, more func(*doctor.Facts)) *Monitor {
-	x := &Monitor{Deps: deps, more: more, standings: make(map[int32][]groupfsm.Standing)}
+	x := &Monitor{Deps: deps, more: more, standings: make(map[int32][]groupfsm.Status)}
 	x.measureTxns()
 	core.Handle(x.Network, methodTails, core.Plain(x.ownTails))
 	core.Handle(x.Network, methodOutlook, core.Plain(func(*struct{}) ([]byte, error) {
@@ -162,7 +162,7 @@ type checkResult struct {
 }
 
 // SetStandings records the state of a partition's groups. It is called on a coordinator's turn.
-func (x *Monitor) SetStandings(partition int32, groups []groupfsm.Standing) {
+func (x *Monitor) SetStandings(partition int32, groups []groupfsm.Status) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.standings[partition] = groups

@@ -22,8 +22,8 @@ const hangingInterval = 10 * time.Second
 type txnWatch struct {
 	ended map[txnfsm.End]prometheus.Counter
 
-	mu        sync.Mutex                // guards standings
-	standings map[int32]txnfsm.Standing // by partition of __transaction_state, if any are open
+	mu        sync.Mutex              // guards standings
+	standings map[int32]txnfsm.Status // by partition of __transaction_state, if any are open
 }
 
 // measureTxns registers the metrics of the transactions that this node coordinates.
@@ -47,12 +47,12 @@ func (x *Monitor) measureTxns() {
 func (x *Monitor) TxnEnded(how txnfsm.End) { x.txns.ended[how].Inc() }
 
 // SetTxnStanding records a partition's open transactions. It is called on a coordinator's turn.
-func (x *Monitor) SetTxnStanding(partition int32, s txnfsm.Standing) {
+func (x *Monitor) SetTxnStanding(partition int32, s txnfsm.Status) {
 	w := &x.txns
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.standings == nil {
-		w.standings = make(map[int32]txnfsm.Standing)
+		w.standings = make(map[int32]txnfsm.Status)
 	}
 	if s.Open == 0 {
 		delete(w.standings, partition)
@@ -62,7 +62,7 @@ func (x *Monitor) SetTxnStanding(partition int32, s txnfsm.Standing) {
 }
 
 // standing sums the reports of the local coordinators.
-func (w *txnWatch) standing() (sum txnfsm.Standing) {
+func (w *txnWatch) standing() (sum txnfsm.Status) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, p := range slices.Sorted(maps.Keys(w.standings)) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Standing is the status of a group that has members.
-type Standing struct {
+// Status is the status of a group that has members.
+type Status struct {
 	Group string
 	State GroupState
 	// Quiet lists the offsets of subscribed topics that have not been committed since the given
@@ -43,16 +43,16 @@ func (c *Coordinator) Positions() []Position {
 	return out
 }
 
-// Standings returns the status of all groups with members, sorted by name. quietSinceMs is in Unix
+// Statuses returns the status of all groups with members, sorted by name. quietSinceMs is in Unix
 // milliseconds.
-func (c *Coordinator) Standings(quietSinceMs int64) []Standing {
-	var out []Standing
+func (c *Coordinator) Statuses(quietSinceMs int64) []Status {
+	var out []Status
 	for _, id := range slices.Sorted(maps.Keys(c.groups)) {
 		g := c.groups[id]
 		if len(g.members) == 0 {
 			continue
 		}
-		s := Standing{Group: id, State: g.state}
+		s := Status{Group: id, State: g.state}
 		for _, tp := range c.state.Offsets(id) {
 			o, _ := c.state.Offset(id, tp)
 			if o.CommitTimestampMs <= quietSinceMs && g.subscribes(tp.Topic) {

@@ -11,17 +11,17 @@ import (
 func TestStanding(t *testing.T) {
 	w := open(t)
 	began := w.state.Transaction("t").StartMs
-	require.Equal(t, Standing{Open: 1, SinceMs: began}, w.c.Standing(w.nowMs))
+	require.Equal(t, Status{Open: 1, SinceMs: began}, w.c.Status(w.nowMs))
 	w.ask(endRequest(5, Producer{7, 5}, true))
 	decided := w.nowMs
-	require.Empty(t, w.c.Standing(w.nowMs).Stuck)
+	require.Empty(t, w.c.Status(w.nowMs).Stuck)
 	w.marked(w.markers[0], a0, b0)
 	w.advance(time.Minute)
-	require.Equal(t, Standing{Open: 1, SinceMs: began, Stuck: []Stuck{
+	require.Equal(t, Status{Open: 1, SinceMs: began, Stuck: []Stuck{
 		{ID: "t", Commit: true, SinceMs: decided, Partitions: []TopicPartition{a1}},
-	}}, w.c.Standing(w.nowMs-1))
+	}}, w.c.Status(w.nowMs-1))
 	w.mark()
-	require.Zero(t, w.c.Standing(w.nowMs))
+	require.Zero(t, w.c.Status(w.nowMs))
 }
 
 // Each end of a transaction is told once, by what it came of.
@@ -36,7 +36,7 @@ func TestEndsAreTold(t *testing.T) {
 		case EndCommit, EndAbort:
 			w.ask(endRequest(5, p, want == EndCommit))
 		case EndFence:
-			w.ask(initRequest(5, nobody))
+			w.ask(initRequest(5, unsetProducer))
 		case EndTimeout:
 			w.advance(time.Hour)
 		}

@@ -28,7 +28,7 @@ func (t *Transaction) joinedBy(partitions []TopicPartition, clientVersion int16,
 // ended decides an open transaction of a client that keeps its epoch.
 func (t *Transaction) ended(commit bool, nowMs int64) *Transaction {
 	next := *t
-	next.State, next.Last, next.ClientVersion, next.UpdateMs = prepared(commit), nobody, oldClient, nowMs
+	next.State, next.Last, next.ClientVersion, next.UpdateMs = prepared(commit), unsetProducer, oldClient, nowMs
 	return next.completedIfEmpty(nowMs)
 }
 

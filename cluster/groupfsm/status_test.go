@@ -28,8 +28,8 @@ func TestStandingsNameQuietCommits(t *testing.T) {
 	var cfg Config
 	cfg.EnsureDefaults()
 	c, _ := NewCoordinator(cfg, state, testTopics{"apples": 3, "bananas": 2}, 200)
-	require.Equal(t, []Standing{{
+	require.Equal(t, []Status{{
 		Group: "g", State: Stable,
 		Quiet: []Commit{{TopicPartition: TopicPartition{"apples", 0}, Offset: 10}},
-	}}, c.Standings(100))
+	}}, c.Statuses(100))
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Standing is the status of the transactions of one coordinator.
-type Standing struct {
+// Status is the status of the transactions of one coordinator.
+type Status struct {
 	// Open counts transactions that are open or still ending.
 	Open int
 	// SinceMs is when the oldest of them began, in milliseconds since 1970; 0 if there is none.
@@ -27,10 +27,10 @@ type Stuck struct {
 	Partitions []TopicPartition
 }
 
-// Standing returns the status of all unfinished transactions. One is stuck if its markers were
+// Status returns the status of all unfinished transactions. One is stuck if its markers were
 // first requested before longMs.
-func (c *Coordinator) Standing(longMs int64) Standing {
-	var s Standing
+func (c *Coordinator) Status(longMs int64) Status {
+	var s Status
 	for _, id := range slices.Sorted(maps.Keys(c.active)) {
 		t, a := c.state.txns[id], c.active[id]
 		if t == nil || t.resting() {

@@ -97,11 +97,19 @@ linters:
             - { pkg: chronik/bench, desc: "bench is a black-box client" }
             - { pkg: chronik/chaos, desc: "chaos is a black-box client" }
         black-box:
-          files: ["**/bench/**", "**/chaos/**", "!**/actors/**", "!$test"]
+          files: ["**/bench/**", "**/chaos/**", "**/internal/process/**", "!**/actors/**", "!**/cmd/**", "!$test"]
           deny:
             - { pkg: chronik/actors, desc: "bench and chaos speak Kafka and HTTP to a running node" }
             - { pkg: chronik/cluster, desc: "bench and chaos speak Kafka and HTTP to a running node" }
             - { pkg: chronik/wal, desc: "bench and chaos speak Kafka and HTTP to a running node" }
+        bench:
+          files: ["**/bench/**"]
+          deny:
+            - { pkg: chronik/chaos, desc: "bench and chaos are independent; what they share is in internal" }
+        chaos:
+          files: ["**/chaos/**"]
+          deny:
+            - { pkg: chronik/bench, desc: "bench and chaos are independent; what they share is in internal" }
         node:
           files: ["**/actors/node/**", "!$test"]
           deny:

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"chronik/bench/machine"
 	"chronik/bench/report"
+	"chronik/internal/machine"
 )
 
 // tickEvery is the length of an interval of the series.

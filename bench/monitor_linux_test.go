@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/bench/machine"
+	"chronik/internal/machine"
 )
 
 // Goal: what a process took stays counted when it is gone.

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"chronik/bench/machine"
 	"chronik/bench/producer"
 	"chronik/bench/report"
+	"chronik/internal/machine"
 )
 
 const (

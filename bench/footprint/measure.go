@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"chronik/bench/machine"
 	"chronik/bench/nodes"
+	"chronik/internal/machine"
 )
 
 const (

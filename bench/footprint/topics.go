@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"chronik/bench/machine"
+	"chronik/internal/machine"
 )
 
 const (

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -14,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"chronik/bench/machine"
-	"chronik/chaos/process"
+	"chronik/internal/machine"
+	"chronik/internal/process"
 )
 
 const (
@@ -104,12 +103,11 @@ func (c *Cluster) start(ctx context.Context) error {
 
 // choosePorts gives each node its flags.
 func (c *Cluster) choosePorts() error {
-	rng := rand.New(rand.NewPCG(uint64(os.Getpid()), rand.Uint64()))
 	var gossip []string
 	for i := range c.opts.Nodes {
 		n := &node{flags: []string{"--data-dir", filepath.Join(c.dir, "n"+strconv.Itoa(i)), "--log-level", "warn"}}
 		for _, l := range listeners {
-			addr, err := process.FreeAddr(rng)
+			addr, err := process.FreeAddr()
 			if err != nil {
 				return err
 			}

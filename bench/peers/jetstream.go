@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"chronik/bench/machine"
 	"chronik/bench/report"
+	"chronik/internal/machine"
 )
 
 // buildJetStream builds the server and the program that loads it into dir, and

@@ -29,9 +29,9 @@ import (
 	"time"
 
 	"chronik/bench"
-	"chronik/bench/machine"
 	"chronik/bench/nodes"
 	"chronik/bench/report"
+	"chronik/internal/machine"
 )
 
 // options are the command line.

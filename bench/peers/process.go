@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"chronik/chaos/process"
+	"chronik/internal/process"
 )
 
 // stopLimit is how long a peer may take to stop before it is killed.
@@ -126,10 +125,9 @@ func (ds *daemons) await(ctx context.Context, ready func(context.Context) error)
 
 // freePorts returns addresses on loopback that nobody listens at.
 func freePorts(n int) ([]string, error) {
-	rng := rand.New(rand.NewPCG(uint64(os.Getpid()), rand.Uint64()))
 	var addrs []string
 	for range n {
-		addr, err := process.FreeAddr(rng)
+		addr, err := process.FreeAddr()
 		if err != nil {
 			return nil, err
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/bench"
-	"chronik/bench/machine"
 	"chronik/bench/report"
+	"chronik/internal/machine"
 )
 
 // transactions are a load that an ordinary client writes in transactions.

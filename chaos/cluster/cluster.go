@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -12,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"chronik/chaos/process"
+	"chronik/internal/process"
 )
 
 // startLimit is how long a node may take until it serves before a run counts
@@ -24,7 +23,6 @@ type Options struct {
 	Binary string // the built program
 	Dir    string // holds the nodes' data directories
 	Nodes  int
-	Seed   uint64
 	// Network gives each node a network namespace of its own; nil lets all of
 	// them use 127.0.0.1.
 	Network *Network
@@ -44,7 +42,6 @@ type Cluster struct {
 	opts   Options
 	access Access
 	lock   *lock // nil for an open one
-	rng    *rand.Rand
 	nodes  []*member
 	ctx    context.Context //nolint:containedctx // the nodes' lifetime
 }
@@ -70,7 +67,7 @@ var listeners = []struct {
 // Form starts the nodes of a new cluster and waits until all serve. All nodes that are started
 // now or later are killed when ctx ends.
 func Form(ctx context.Context, opts Options) (*Cluster, error) {
-	c := &Cluster{opts: opts, rng: rand.New(rand.NewPCG(opts.Seed, 1)), ctx: ctx}
+	c := &Cluster{opts: opts, ctx: ctx}
 	if opts.Locked {
 		if err := c.secure(ctx); err != nil {
 			return nil, err
@@ -107,7 +104,7 @@ func (c *Cluster) add(founder bool) error {
 			m.addrs[l.name] = host + ":" + strconv.Itoa(l.port)
 			continue
 		}
-		addr, err := process.FreeAddr(c.rng)
+		addr, err := process.FreeAddr()
 		if err != nil {
 			return err
 		}
@@ -194,7 +191,7 @@ func (c *Cluster) Readdress(i int) error {
 		return nil
 	}
 	for _, listener := range []string{"raft", "gossip"} {
-		addr, err := process.FreeAddr(c.rng)
+		addr, err := process.FreeAddr()
 		if err != nil {
 			return err
 		}

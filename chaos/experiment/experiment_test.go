@@ -22,10 +22,10 @@ import (
 	"chronik/chaos/cluster"
 	"chronik/chaos/experiment"
 	"chronik/chaos/history"
-	"chronik/chaos/process"
 	"chronik/chaos/report"
 	"chronik/chaos/scenario"
 	"chronik/chaos/scenarios"
+	"chronik/internal/process"
 )
 
 var (

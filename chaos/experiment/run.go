@@ -163,7 +163,7 @@ func (r *runner) form(ctx context.Context) error {
 		}
 		r.opts.Logf("starting %d nodes", r.s.Nodes)
 		r.cluster, err = cluster.Form(ctx, cluster.Options{
-			Binary: r.opts.Binary, Dir: r.opts.Dir, Nodes: r.s.Nodes, Seed: r.opts.Seed ^ uint64(time.Now().UnixNano()), // ports are no part of the schedule
+			Binary: r.opts.Binary, Dir: r.opts.Dir, Nodes: r.s.Nodes,
 			Network: r.net, Locked: r.s.Locked, Racks: r.s.Load.Keyed > 0, FirstBinary: r.opts.UpgradeFrom,
 			Flags: append([]string{"--chaos", "--log-level", "warn"}, r.s.Flags...),
 		})

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/chaos/process"
+	"chronik/internal/process"
 )
 
 var (

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"chronik/bench/machine"
-	"chronik/chaos/process"
+	"chronik/internal/machine"
+	"chronik/internal/process"
 )
 
 // Options of a run.

@@ -26,7 +26,7 @@ import (
 	"syscall"
 	"time"
 
-	"chronik/chaos/process"
+	"chronik/internal/process"
 )
 
 func main() {

@@ -48,7 +48,7 @@ func (s *soak) run(ctx context.Context) (err error) {
 	}
 	life := s.rec.lives() + 1
 	s.c, err = cluster.Form(ctx, cluster.Options{
-		Binary: s.binary, Dir: filepath.Join(s.dir, "nodes"), Nodes: nodes, Seed: uint64(time.Now().UnixNano()),
+		Binary: s.binary, Dir: filepath.Join(s.dir, "nodes"), Nodes: nodes,
 		Flags: []string{"--chaos", "--log-level", "warn"},
 	})
 	if err != nil {

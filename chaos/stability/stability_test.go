@@ -23,7 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/chaos/cluster"
-	"chronik/chaos/process"
+	"chronik/internal/process"
 )
 
 var full = flag.Bool("full", false, "at full size: 100,000 records, 30 seconds of load with 64 and 128 producers")
@@ -106,7 +106,7 @@ func TestStability(t *testing.T) {
 	dir := t.TempDir()
 	binary, err := process.Build(ctx, dir)
 	require.NoError(t, err)
-	c, err := cluster.Form(ctx, cluster.Options{Binary: binary, Dir: dir, Nodes: 3, Seed: uint64(time.Now().UnixNano())})
+	c, err := cluster.Form(ctx, cluster.Options{Binary: binary, Dir: dir, Nodes: 3})
 	require.NoError(t, err)
 	defer c.Close()
 	for _, step := range []struct {

@@ -1,5 +1,5 @@
 // Package brokertest runs nodes and clusters inside a test process. It is the only harness for
-// in-process nodes; tests of the chronik binary use package chaos/process.
+// in-process nodes; tests of the chronik binary use package internal/process.
 //
 //	func TestRecordsSurviveARestart(t *testing.T) {
 //		tier.Integration(t)

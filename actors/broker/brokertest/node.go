@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"flag"
-	"math/rand/v2"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -17,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
-	"chronik/chaos/process" //nolint:depguard // test processes must share one port allocator
+	"chronik/internal/process"
 	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
@@ -89,7 +88,7 @@ func OnFS(fsys vfs.FS) Option {
 // FreeAddr reserves a loopback address, for a test that needs it before the node starts.
 func FreeAddr(t testing.TB) string {
 	t.Helper()
-	addr, err := process.FreeAddr(rand.New(rand.NewPCG(rand.Uint64(), 0)))
+	addr, err := process.FreeAddr()
 	require.NoError(t, err)
 	return addr
 }

@@ -18,8 +18,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"chronik/chaos/process"
 	"chronik/cmd/chronik/internal/cli"
+	"chronik/internal/process"
 	"chronik/protocol/text"
 )
 

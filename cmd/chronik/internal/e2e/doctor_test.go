@@ -3,7 +3,6 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,10 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker"
-	"chronik/chaos/process"
 	"chronik/cmd/chronik/internal/cli"
 	"chronik/cmd/chronik/internal/group"
 	"chronik/cmd/chronik/internal/produce"
+	"chronik/internal/process"
 	"chronik/internal/tier"
 	"chronik/protocol/adminapi"
 )
@@ -33,7 +32,7 @@ type trio struct {
 // freeAddr returns an address for a node that others are told before it runs.
 func freeAddr(t *testing.T) string {
 	t.Helper()
-	addr, err := process.FreeAddr(rand.New(rand.NewPCG(rand.Uint64(), 0)))
+	addr, err := process.FreeAddr()
 	require.NoError(t, err)
 	return addr
 }

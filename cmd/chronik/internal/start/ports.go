@@ -10,8 +10,8 @@ import (
 	"syscall"
 
 	"chronik/actors/broker"
-	"chronik/bench/machine"
 	"chronik/cmd/chronik/internal/cli"
+	"chronik/internal/machine"
 )
 
 // explainRefusal names the flags that ask for what this machine does not give: a directory, or

@@ -28,14 +28,14 @@ var ports struct {
 // FreeAddr returns an address that nobody listens on and that it has not returned
 // before. Its port is below those that the system gives to outgoing connections: a
 // client that knocks at the port of a dead node may otherwise be connected to
-// itself, and keep the node from coming back. rng chooses where to look.
-func FreeAddr(rng *rand.Rand) (string, error) {
+// itself, and keep the node from coming back.
+func FreeAddr() (string, error) {
 	ports.mu.Lock()
 	defer ports.mu.Unlock()
 	last := errors.New("all are taken")
 	for range 10 * blockPorts {
 		if ports.next >= ports.end {
-			if err := claim(rng); err != nil {
+			if err := claim(); err != nil {
 				last = err
 				continue
 			}
@@ -52,8 +52,8 @@ func FreeAddr(rng *rand.Rand) (string, error) {
 }
 
 // claim takes one more block that no other process has.
-func claim(rng *rand.Rand) error {
-	first := firstPort + rng.IntN((lastPort-firstPort)/blockPorts)*blockPorts
+func claim() error {
+	first := firstPort + rand.IntN((lastPort-firstPort)/blockPorts)*blockPorts
 	guard, err := net.Listen("tcp", local(first))
 	if err != nil {
 		return err

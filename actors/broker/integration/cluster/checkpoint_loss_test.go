@@ -60,7 +60,7 @@ func TestNodeWithoutSoundCheckpointsStartsAnew(t *testing.T) {
 		require.NotZero(t, said.Count("does not vote"))
 		brokertest.AwaitHealthy(ctx, t, c.Nodes[0], 3)
 		brokertest.ReadAll(ctx, t, c.Seeds(), acked)
-		require.Zero(t, sound.Count("it has lost"), "what the new node was before does not count")
+		require.Zero(t, sound.Count("local Raft state is lost"), "what the new node was before does not count")
 	}
 }
 
@@ -87,7 +87,7 @@ func TestNodeWithoutWhatASnapshotBroughtStartsAnew(t *testing.T) {
 	}
 	said := brokertest.CaptureLog(&c.Configs[2])
 	c.Start(2)
-	brokertest.Eventually(t, func() bool { return said.Count("it has lost") > 0 }, "it notices")
+	brokertest.Eventually(t, func() bool { return said.Count("local Raft state is lost") > 0 }, "it notices")
 	brokertest.ReadAll(ctx, t, c.Seeds(), acked)
 }
 

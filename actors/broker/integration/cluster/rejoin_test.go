@@ -75,7 +75,7 @@ func TestNodeWithoutItsLogHasNoVote(t *testing.T) {
 	defer wg.Wait()
 	wg.Go(func() { c.Start(1, 2) })
 	brokertest.Eventually(t, func() bool {
-		return forgetful.Count("does not vote") > 0 && away.Count("waiting for a leader of the cluster's metadata") > 0
+		return forgetful.Count("does not vote") > 0 && away.Count("waiting for a metadata leader") > 0
 	})
 	require.Zero(t, away.Count("this node leads the shard")+forgetful.Count("this node leads the shard"))
 	c.Start(0)
@@ -95,7 +95,7 @@ func TestLoneNodeWithoutItsLogSaysSo(t *testing.T) {
 		_, err := broker.Start(t.Context(), cfg)
 		var storage *broker.StorageError
 		require.ErrorAs(t, err, &storage)
-		require.ErrorContains(t, err, "its write-ahead log is gone")
+		require.ErrorContains(t, err, "the write-ahead log is missing")
 	}
 	require.DirExists(t, filepath.Join(cfg.DataDir, "replicas"), "nothing was removed")
 }
@@ -140,8 +140,8 @@ func TestOlderDataDirectoryIsFoundOut(t *testing.T) {
 			}
 			said := brokertest.CaptureLog(&c.Configs[2])
 			c.Start(2)
-			require.NotZero(t, said.Count("its data directory is an older copy"))
-			old := said.Before("joins the cluster anew")
+			require.NotZero(t, said.Count("the data directory is an older copy"))
+			old := said.Before("rejoining as a new member")
 			require.NotEmpty(t, old)
 			require.NotContains(t, old, "this node leads the shard")
 			brokertest.AwaitHealthy(ctx, t, c.Nodes[0], 3)

@@ -50,7 +50,7 @@ func TestCheckpointsWaitForRoom(t *testing.T) {
 			require.Zero(t, r.Produce("t", 0, brokertest.Batch("x")).ErrorCode)
 			full := disk.Inject(vfs.Rule{Ops: vfs.OpCreate | vfs.OpWrite | vfs.OpMkdir, Dir: "/data/replicas", Err: refusal})
 			brokertest.Eventually(t, func() bool { return r.Produce("t", 0, brokertest.Batch("y")).ErrorCode == kerr.KafkaStorageError.Code })
-			require.Equal(t, 1, said.Count("checkpoints wait for room"))
+			require.Equal(t, 1, said.Count("checkpoints are paused"))
 			require.NotEmpty(t, r.Fetch("t", 0, 0, 0).RecordBatches, "reads go on")
 			says := func(path, text string) bool { return strings.Contains(brokertest.Get(t, b, path), text) }
 			require.True(t, says("/ready", `"degraded":["the disk is full`))
@@ -58,7 +58,7 @@ func TestCheckpointsWaitForRoom(t *testing.T) {
 			brokertest.Eventually(t, func() bool { return says("/api/v1/doctor", "full-disk") })
 			full.Remove()
 			brokertest.Eventually(t, func() bool { return r.Produce("t", 0, brokertest.Batch("z")).ErrorCode == 0 })
-			require.Equal(t, 1, said.Count("room for checkpoints again"))
+			require.Equal(t, 1, said.Count("checkpoints resumed"))
 			require.False(t, says("/ready", "disk"))
 			require.False(t, says("/api/v1/cluster", "disk is full"))
 			brokertest.Eventually(t, func() bool { return !says("/api/v1/doctor", "full-disk") })
@@ -319,8 +319,8 @@ func TestMemberStartsOnFullDisk(t *testing.T) {
 		require.Equal(t, node, c.Nodes[2].NodeID())
 		c.Stop(2)
 	}
-	require.NotZero(t, said.Count("the node goes on with the file as it was"))
-	require.Zero(t, said.Count("lost what it must remember"))
+	require.NotZero(t, said.Count("continuing without updating the file"))
+	require.Zero(t, said.Count("Raft state is lost"))
 }
 
 // Goal: a node that has taken the place of its former self goes on though a full disk cannot note that, and notes it
@@ -347,7 +347,7 @@ func TestSuccessionIsNotedWhenThereIsRoom(t *testing.T) {
 	var said *brokertest.Log
 	b := brokertest.Start(t, brokertest.OnFS(disk), func(cfg *broker.Config) { change(cfg); said = brokertest.CaptureLog(cfg) })
 	defer brokertest.Stop(t, b)
-	brokertest.Eventually(t, func() bool { return said.Count("cannot take the place") > 0 })
+	brokertest.Eventually(t, func() bool { return said.Count("cannot replace the previous incarnation") > 0 })
 	require.True(t, former())
 	full.Remove()
 	brokertest.Eventually(t, func() bool { return !former() })

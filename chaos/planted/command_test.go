@@ -2,9 +2,9 @@ package planted
 
 var commandBugs = []bug{
 	{
-		name: "--move-bytes-per-second has no effect", file: "cmd/chronik/internal/start/settings.go",
-		right: ", MoveBytesPerSecond: int64(s.moveRate)",
-		test:  "TestSettingsReachTheNode",
+		name: "--move-bytes-per-second has no effect", file: "cmd/chronik/internal/start/table.go",
+		right: "field: &c.MoveBytesPerSecond", wrong: "field: new(int64)",
+		test: "TestSettingsReachTheNode",
 	},
 	{
 		name: "consume commits what it did not print", file: "cmd/chronik/internal/consume/read.go",

@@ -28,11 +28,9 @@ import (
 	"chronik/cmd/chronik/internal/group"
 	"chronik/cmd/chronik/internal/produce"
 	"chronik/cmd/chronik/internal/root"
-	"chronik/cmd/chronik/internal/start"
 	"chronik/cmd/chronik/internal/topic"
 	"chronik/internal/tier"
 	"chronik/wal"
-	"chronik/wal/checkpoint"
 )
 
 // asProgram is the variable that makes the test binary the program itself: what tests start
@@ -293,23 +291,6 @@ func TestConsumeIntoClosedPipe(t *testing.T) {
 	}
 	require.NoError(t, cmd.Wait())
 	require.Empty(t, errOut.String())
-}
-
-// Goal: storage that cannot be trusted ends with its own exit code.
-func TestStorageFailureHasItsOwnExitCode(t *testing.T) {
-	cause := errors.New("bits flipped")
-	for _, err := range []error{
-		&wal.CorruptionError{Err: cause}, &broker.StorageError{Err: cause},
-	} {
-		got := start.StartError(broker.Config{}, fmt.Errorf("open: %w", err))
-		require.Equal(t, 74, cli.ExitCode(got))
-		require.ErrorIs(t, got, cause)
-	}
-	for _, err := range []error{&wal.CorruptionError{Err: cause}, &checkpoint.CorruptionError{Err: cause}} {
-		require.ErrorContains(t, start.StartError(broker.Config{}, &broker.StorageError{Err: err}), "chronik cluster remove NODE")
-	}
-	require.Equal(t, cli.ExitFailure, cli.ExitCode(start.StartError(broker.Config{}, cause)))
-	require.Equal(t, 74, broker.ExitStorage)
 }
 
 // Goal: a node does not start on damaged data, and its exit code says why.

@@ -4,17 +4,12 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/broker"
-	"chronik/actors/peers/rotation"
 	"chronik/cmd/chronik/internal/access"
 	"chronik/cmd/chronik/internal/cli"
-	"chronik/cmd/chronik/internal/clitest"
 	"chronik/cmd/chronik/internal/pki"
 	"chronik/cmd/chronik/internal/secure"
-	"chronik/cmd/chronik/internal/start"
 )
 
 // bundleFiles is the JSON output of 'secure init' and 'secure rotate'.
@@ -51,39 +46,6 @@ func TestSecureRotatePrepares(t *testing.T) {
 	rotate(next.Bundle, dir).fails(t, cli.ExitFailure, "choose a new --dir")
 	rotate(initBundle(t).Bundle, dir).fails(t, cli.ExitFailure, "choose a new --dir")
 	rotate(old.Bundle, "").fails(t, cli.ExitUsage, "required")
-}
-
-// Goal: a node that has a bundle never ignores another --secure-bundle or a token silently.
-func TestLaterBundleIsNotIgnored(t *testing.T) {
-	t.Parallel()
-	dir, old := t.TempDir(), initBundle(t)
-	next := successorOf(t, old.Bundle, t.TempDir())
-	var cfg broker.Config
-	apply := func(s start.Settings) (string, error) {
-		var log clitest.SyncBuffer
-		s.DataDir, cfg = dir, broker.Config{DataDir: dir, Logger: zerolog.New(&log)}
-		err := s.MakeLock(t.Context(), &cfg)
-		return log.String(), err
-	}
-	for _, bundle := range []string{old.Bundle, old.Bundle, filepath.Join(dir, "deleted"), next.Bundle} {
-		log, err := apply(start.Settings{SecureBundle: bundle})
-		require.NoError(t, err)
-		require.Empty(t, log)
-	}
-	require.Equal(t, rotation.TrustBoth, cfg.Rotation.State().Phase)
-	for range 3 {
-		require.NoError(t, cfg.Rotation.Advance())
-	}
-	for _, s := range []start.Settings{{SecureBundle: old.Bundle}, {SecureBundle: old.Client}, {SecureToken: "another"}} {
-		log, err := apply(s)
-		require.NoError(t, err)
-		require.Regexp(t, `"warn".*is ignored`, log)
-		require.Equal(t, rotation.State{Bundle: next.Fingerprint}, cfg.Rotation.State())
-	}
-	other := initBundle(t).Bundle
-	_, err := apply(start.Settings{SecureBundle: other})
-	require.ErrorContains(t, err, "chronik secure rotate")
-	require.ErrorContains(t, (&start.Settings{SecureBundle: other}).CheckLock(&cfg), "chronik secure rotate")
 }
 
 // Goal: a repeated command still distrusts the old CA when --bundle has become the successor.

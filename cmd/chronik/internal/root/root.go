@@ -52,7 +52,7 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 74 the node's storage failed.`,
 		&cobra.Group{ID: cli.GroupNode, Title: "Node commands:"},
 		&cobra.Group{ID: cli.GroupClient, Title: "Client commands (for any Kafka broker):"},
 	)
-	root.AddCommand(start.Command(), cluster.Command(), secure.Command(), chaos.Command(), topic.Command(), produce.Command(), consume.Command(), group.Command(), txn.Command(), user.Command(), acl.Command(), backup.Command(), backup.RestoreCommand(), bench.Command(), dump.Command(), doctor.Command(), sim.Command(), version.Command(), newMan(), demo.Command())
+	root.AddCommand(start.Command(chaos.OwnProcess{}), cluster.Command(), secure.Command(), chaos.Command(), topic.Command(), produce.Command(), consume.Command(), group.Command(), txn.Command(), user.Command(), acl.Command(), backup.Command(), backup.RestoreCommand(), bench.Command(), dump.Command(), doctor.Command(), sim.Command(), version.Command(), newMan(), demo.Command())
 	if runtime.GOOS == "windows" {
 		clientsOnly(root)
 	}

@@ -44,7 +44,7 @@ type RotateFlags struct {
 
 // successor is the new bundle of a rotation with the paths of its files.
 type successor struct {
-	*founded
+	*pki.Generated
 	old *pki.Bundle
 
 	Authorities string `json:"authorities"`
@@ -106,11 +106,11 @@ func (f *RotateFlags) Prepare() (*successor, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--bundle: %w", err)
 	}
-	files, err := filesIn(f.Dir, old.Admin())
+	files, err := pki.FilesIn(f.Dir, old.Admin())
 	if err != nil {
 		return nil, err
 	}
-	s := &successor{founded: files, old: old, Authorities: filepath.Join(filepath.Dir(files.Bundle), "ca-both.pem")}
+	s := &successor{Generated: files, old: old, Authorities: filepath.Join(filepath.Dir(files.Bundle), "ca-both.pem")}
 	s.Secrets, err = pki.Read(s.Bundle)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
@@ -140,7 +140,7 @@ func (f *RotateFlags) generate(s *successor) error {
 	if s.Secrets, err = s.old.Successor(s.Password); err != nil {
 		return err
 	}
-	if err := s.writeClientFiles(pki.Endpoint{Brokers: cli.Joined(brokers)}); err != nil {
+	if err := s.WriteClientFiles(pki.Endpoint{Brokers: cli.Joined(brokers)}); err != nil {
 		return err
 	}
 	if err := pki.Write(s.Authorities, slices.Concat(s.old.Authority(), s.Secrets.Authority())); err != nil {

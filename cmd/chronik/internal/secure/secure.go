@@ -3,12 +3,9 @@
 package secure
 
 import (
-	"crypto/rand"
-	"errors"
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"regexp"
 	"runtime"
 	"strings"
@@ -18,11 +15,7 @@ import (
 	"chronik/cmd/chronik/internal/cli"
 	"chronik/cmd/chronik/internal/pki"
 	"chronik/protocol/text"
-	"chronik/wal/vfs"
 )
-
-// FirstAdmin is the default name of a secured cluster's first user.
-const FirstAdmin = "admin"
 
 // Command returns the secure command.
 func Command() *cobra.Command {
@@ -68,7 +61,7 @@ and one for clients based on librdkafka.
 			if _, err := os.Stat(pki.PathsIn(dir).Bundle); err == nil {
 				return fmt.Errorf("%s has a bundle already: choose another --dir for a new cluster, or replace the bundle with 'chronik secure rotate'", dir)
 			}
-			made, err := FoundCluster(dir, admin, pki.Endpoint{Brokers: cli.Joined(brokers)})
+			made, err := pki.Generate(dir, admin, pki.Endpoint{Brokers: cli.Joined(brokers)})
 			if err != nil {
 				return err
 			}
@@ -97,7 +90,7 @@ others    %s, for librdkafka
 	f := cmd.Flags()
 	f.StringVar(&dir, "dir", "chronik-secure", "`directory` for the files")
 	f.StringVarP(&bootstrap, "bootstrap", "b", cli.DefaultBootstrap, "addresses that clients connect to, HOST[:PORT],...; every node's certificate includes these hosts")
-	f.StringVar(&admin, "admin", FirstAdmin, "`name` of the first user")
+	f.StringVar(&admin, "admin", pki.FirstAdmin, "`name` of the first user")
 	f.BoolVar(&asJSON, "json", false, "print one JSON object")
 	return cmd
 }
@@ -125,60 +118,4 @@ func shellWord(path string) string {
 		return `"` + path + `"`
 	}
 	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
-}
-
-// founded is a generated bundle with its first user and the paths of its files.
-type founded struct {
-	Secrets *pki.Bundle `json:"-"`
-
-	User       string `json:"user"`
-	Password   string `json:"password"`
-	Bundle     string `json:"bundle"`
-	Authority  string `json:"authority"`
-	Client     string `json:"client"`
-	Librdkafka string `json:"librdkafka"`
-}
-
-// filesIn returns the paths of a bundle's files in dir.
-func filesIn(dir, admin string) (*founded, error) {
-	dir, err := filepath.Abs(dir)
-	if err != nil {
-		return nil, err
-	}
-	return &founded{
-		User: admin, Bundle: pki.PathsIn(dir).Bundle, Authority: pki.PathsIn(dir).Authority,
-		Client: filepath.Join(dir, admin+".properties"), Librdkafka: filepath.Join(dir, admin+".librdkafka.properties"),
-	}, nil
-}
-
-// FoundCluster generates a bundle and writes its client files. The caller writes the bundle last:
-// the password is stored only in the client files.
-func FoundCluster(dir, admin string, to pki.Endpoint) (*founded, error) {
-	f, err := filesIn(dir, admin)
-	if err != nil {
-		return nil, err
-	}
-	f.Password = rand.Text()
-	if f.Secrets, err = pki.New(admin, f.Password); err != nil {
-		return nil, err
-	}
-	return f, f.writeClientFiles(to)
-}
-
-func (f *founded) writeClientFiles(to pki.Endpoint) error {
-	if err := vfs.MkdirAllDurable(vfs.OS(), filepath.Dir(f.Bundle)); err != nil {
-		return err
-	}
-	caPath := f.Authority
-	if trusted := f.Secrets.TrustFile(to); trusted != nil {
-		caPath = filepath.Join(filepath.Dir(f.Bundle), "truststore.pem")
-		if err := pki.Write(caPath, trusted); err != nil {
-			return err
-		}
-	}
-	return errors.Join(
-		pki.Write(f.Authority, f.Secrets.Authority()),
-		pki.Write(f.Client, f.Secrets.ClientFile(to, f.Password)),
-		pki.Write(f.Librdkafka, f.Secrets.LibrdkafkaFile(to, f.Password, caPath)),
-	)
 }

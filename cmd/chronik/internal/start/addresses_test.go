@@ -24,7 +24,7 @@ func TestLateAddressIsNotAUsageError(t *testing.T) {
 		&net.DNSError{Name: "tcp/x", IsNotFound: true}:    cli.ExitUsage,
 		os.NewSyscallError("bind", syscall.EACCES):        cli.ExitUsage,
 	} {
-		err := explainRefusal(&broker.PortError{Setting: "kafka-addr", Addr: "host1:9092", Err: &net.OpError{Op: "listen", Err: cause}})
+		err := explainResources(&broker.PortError{Setting: "kafka-addr", Addr: "host1:9092", Err: &net.OpError{Op: "listen", Err: cause}})
 		require.Equal(t, code, cli.ExitCode(err), err)
 		require.ErrorContains(t, err, "--kafka-addr host1:9092")
 	}

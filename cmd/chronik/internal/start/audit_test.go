@@ -36,13 +36,13 @@ func TestAuditDefault(t *testing.T) {
 		if c.had {
 			require.NoError(t, os.Mkdir(filepath.Join(dir, broker.AuditDir), 0o700))
 		}
-		var s Settings
+		var s settings
 		flags := pflag.NewFlagSet("start", pflag.ContinueOnError)
 		s.add(flags)
 		require.NoError(t, flags.Parse(append(c.args, "--data-dir", dir)))
 		from, err := load(flags, nil)
 		require.NoError(t, err)
 		require.NoError(t, s.defaultAudit(from))
-		require.Equal(t, c.on, s.audit.config().Enabled, "%+v", c)
+		require.Equal(t, c.on, s.node.Audit.Enabled, "%+v", c)
 	}
 }

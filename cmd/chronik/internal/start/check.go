@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
@@ -19,9 +18,9 @@ import (
 
 // check prints the settings that a node would start with, and what is wrong with them: loadErr,
 // what is found when they are put together, or else files and ports that a node would miss. Nothing is started.
-func (s *Settings) check(cmd *cobra.Command, from *origins, loadErr error) error {
+func (s *settings) check(cmd *cobra.Command, from *origins, loadErr error) error {
 	cfg, err := s.brokerConfig(io.Discard)
-	s.print(cmd, from, chosenByNode(&cfg))
+	s.print(cmd, from, effective(&cfg))
 	out := cmd.OutOrStdout()
 	fmt.Fprintln(out)
 	for _, name := range from.unknown {
@@ -37,8 +36,8 @@ func (s *Settings) check(cmd *cobra.Command, from *origins, loadErr error) error
 	wrong := errors.Join(loadErr, err)
 	all := wrong
 	if wrong == nil { // else it would be told twice
-		lock := s.CheckLock(&cfg)
-		all = errors.Join(lock, explainRefusal(broker.Check(cfg)))
+		secureErr := s.checkSecure(&cfg)
+		all = errors.Join(secureErr, explainResources(broker.Check(cfg)))
 	}
 	if all == nil {
 		fmt.Fprintln(out, "a node can start with these settings")
@@ -56,7 +55,7 @@ func (s *Settings) check(cmd *cobra.Command, from *origins, loadErr error) error
 }
 
 // print prints all settings. chosen are values of those that were not given.
-func (s *Settings) print(cmd *cobra.Command, from *origins, chosen map[string]string) {
+func (s *settings) print(cmd *cobra.Command, from *origins, chosen map[string]string) {
 	w := cli.NewTable(cmd.OutOrStdout(), "setting", "value", "from")
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if !isSetting(cmd.Flags(), f.Name) {
@@ -72,7 +71,7 @@ func (s *Settings) print(cmd *cobra.Command, from *origins, chosen map[string]st
 		if source == "" {
 			value, source = cmp.Or(chosen[f.Name], value), "default"
 		}
-		if f.Name == "admin-login" && value != chosen[f.Name] {
+		if f.Name == "admin-login" && chosen[f.Name] == "true" && value != "true" {
 			value, source = chosen[f.Name], "secure" // it cannot be turned off on a secured node
 		}
 		w.AppendRow(table.Row{f.Name, cli.OrNone(value), source})
@@ -80,16 +79,23 @@ func (s *Settings) print(cmd *cobra.Command, from *origins, chosen map[string]st
 	w.Render()
 }
 
-// chosenByNode returns the defaults that depend on the machine or on other settings, by flag.
-func chosenByNode(cfg *broker.Config) map[string]string {
-	return map[string]string{
-		"kafka-addr": cfg.KafkaAddr, "raft-addr": cfg.RaftAddr, "gossip-addr": cfg.GossipAddr, "expect": strconv.Itoa(cfg.Expect),
-		"data-shards": strconv.Itoa(cfg.DataShardsPerNode), "memory": cli.BytesText(cfg.MemoryBytes), "request-bytes": cli.BytesText(cfg.RequestBytes),
-		"tail-bytes": cli.BytesText(cfg.TailBytes), "retain-log-bytes": cli.BytesText(cfg.RetainLogBytes), "move-bytes-per-second": cli.BytesText(cfg.MoveBytesPerSecond),
-		"snapshot-bytes-per-second": cli.BytesText(cfg.SnapshotBytesPerSecond), "scrub-bytes-per-second": cli.BytesText(cfg.ScrubBytesPerSecond),
-		// A secured node fills these in.
-		"admin-login": strconv.FormatBool(cfg.AdminAccess.Login), "admin-tls-cert": cfg.AdminAccess.Cert, "admin-tls-key": cfg.AdminAccess.Key,
-		"kafka-tls-cert": cfg.KafkaTLS.Cert, "kafka-tls-key": cfg.KafkaTLS.Key, "gossip-keys": cfg.GossipKeys,
-		"cluster-tls-cert": cfg.ClusterTLS.Cert, "cluster-tls-key": cfg.ClusterTLS.Key, "cluster-tls-ca": cfg.ClusterTLS.CA,
+// effective returns the non-zero values in cfg by flag. They include the defaults that depend on the
+// machine or on other settings.
+func effective(cfg *broker.Config) map[string]string {
+	values := make(map[string]string)
+	for _, row := range (&settings{node: *cfg}).rows() {
+		switch v := row.value().Interface().(type) {
+		case []string:
+			values[row.name] = cli.Joined(v)
+		case int64:
+			if v != 0 {
+				values[row.name] = cli.BytesText(v)
+			}
+		default:
+			if !row.value().IsZero() {
+				values[row.name] = fmt.Sprint(v)
+			}
+		}
 	}
+	return values
 }

@@ -14,10 +14,10 @@ import (
 	"chronik/cmd/chronik/internal/cli"
 )
 
-// WithFailureMarker runs a node, and breaks the restart loop of a process manager that cannot tell
+// withFailureMarker runs a node, and breaks the restart loop of a process manager that cannot tell
 // exit codes apart, such as Docker. A storage failure is recorded in the marker file. The next start
 // finds it and, instead of running, waits until it is stopped; the start after that runs again.
-func WithFailureMarker(ctx context.Context, marker string, log *zerolog.Logger, run func() error) error {
+func withFailureMarker(ctx context.Context, marker string, log *zerolog.Logger, run func() error) error {
 	if marker == "" {
 		return run()
 	}

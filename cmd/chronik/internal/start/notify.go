@@ -8,7 +8,7 @@ import (
 )
 
 // tell is notify for a node. One that a service manager does not hear works all the same.
-func tell(cfg broker.Config, state string) {
+func notifyState(cfg broker.Config, state string) {
 	if err := notify(state); err != nil {
 		cfg.Logger.Warn().Err(err).Msg("the service manager cannot be told how the node gets on")
 	}

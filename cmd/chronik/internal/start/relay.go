@@ -10,8 +10,8 @@ import (
 const (
 	// relayBytes is how much may wait for who reads what a node prints.
 	relayBytes = 1 << 20
-	// relayPatience is how long the end of a node waits for them.
-	relayPatience = time.Second
+	// relayFlushTimeout is how long the end of a node waits for them.
+	relayFlushTimeout = time.Second
 )
 
 // relay writes to a stream from a goroutine of its own. Who reads a node's log may hang, which
@@ -84,7 +84,7 @@ func (r *relay) End() {
 	close(r.wake)
 	select {
 	case <-r.ended:
-	case <-time.After(relayPatience):
+	case <-time.After(relayFlushTimeout):
 	}
 }
 

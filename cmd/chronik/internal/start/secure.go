@@ -19,7 +19,6 @@ import (
 	"chronik/cluster/metafsm"
 	"chronik/cmd/chronik/internal/cli"
 	"chronik/cmd/chronik/internal/pki"
-	"chronik/cmd/chronik/internal/secure"
 )
 
 // tokenFlag is the one setting that is a secret.
@@ -28,32 +27,32 @@ const tokenFlag = "secure-token"
 // redeemTimeout bounds how long a new node waits for the node that invited it.
 const redeemTimeout = 30 * time.Second
 
-// locked reports whether the settings ask for a secured node.
-func (s *Settings) locked() bool { return s.secure || s.SecureBundle != "" || s.SecureToken != "" }
+// secured reports whether the settings ask for a secured node.
+func (s *settings) secured() bool { return s.secure || s.secureBundle != "" || s.secureToken != "" }
 
 // hasBundle reports whether the node was secured at an earlier start.
-func (s *Settings) hasBundle() bool {
-	_, err := os.Stat(pki.PathsIn(filepath.Join(s.DataDir, broker.SecureDir)).Bundle)
+func (s *settings) hasBundle() bool {
+	_, err := os.Stat(pki.PathsIn(filepath.Join(s.node.DataDir, broker.SecureDir)).Bundle)
 	return err == nil
 }
 
-// stayLocked keeps a node secured when it is restarted without its flags.
-func (s *Settings) stayLocked(o *origins) {
+// keepSecured keeps a node secured when it is restarted without its flags.
+func (s *settings) keepSecured(o *origins) {
 	if _, told := o.from["secure"]; !told && s.hasBundle() {
 		s.secure, o.from["secure"] = true, "the data directory"
 	}
 }
 
 // joinInviter makes a node with a token join the node that issued it, unless --join is given.
-func (s *Settings) joinInviter(cfg *broker.Config) error {
-	if s.SecureToken == "" {
+func (s *settings) joinInviter(cfg *broker.Config) error {
+	if s.secureToken == "" {
 		return nil
 	}
-	token, err := invite.Parse(s.SecureToken)
+	token, err := invite.Parse(s.secureToken)
 	switch {
 	case err != nil:
 		return fmt.Errorf("--%s: %w", tokenFlag, err)
-	case s.SecureBundle != "":
+	case s.secureBundle != "":
 		return fmt.Errorf("--%s replaces --secure-bundle: give only one of them", tokenFlag)
 	case len(cfg.Join) == 0:
 		cfg.Join = []string{token.Gossip}
@@ -62,8 +61,8 @@ func (s *Settings) joinInviter(cfg *broker.Config) error {
 }
 
 // redeem returns the bundle that the token stands for.
-func (s *Settings) redeem(ctx context.Context) (*pki.Bundle, error) {
-	token, err := invite.Parse(s.SecureToken)
+func (s *settings) redeem(ctx context.Context) (*pki.Bundle, error) {
+	token, err := invite.Parse(s.secureToken)
 	if err != nil {
 		return nil, err
 	}
@@ -76,10 +75,10 @@ func (s *Settings) redeem(ctx context.Context) (*pki.Bundle, error) {
 	return pki.Parse(raw)
 }
 
-// lock fills in the settings that --secure implies, except those that are given explicitly. The
+// applySecure fills in the settings that --secure implies, except those that are given explicitly. The
 // files need not exist yet.
-func (s *Settings) lock(cfg *broker.Config) {
-	if !s.locked() {
+func (s *settings) applySecure(cfg *broker.Config) {
+	if !s.secured() {
 		return
 	}
 	if len(cfg.Listeners) == 0 {
@@ -103,9 +102,9 @@ func (s *Settings) lock(cfg *broker.Config) {
 	cfg.AdminAccess.Login = true
 }
 
-// CheckLock returns why a secured start would fail, and clears the files that a first start would write.
-func (s *Settings) CheckLock(cfg *broker.Config) error {
-	if !s.locked() {
+// checkSecure returns why a secured start would fail, and clears the files that a first start would write.
+func (s *settings) checkSecure(cfg *broker.Config) error {
+	if !s.secured() {
 		return nil
 	}
 	dir := filepath.Join(cfg.DataDir, broker.SecureDir)
@@ -114,20 +113,20 @@ func (s *Settings) CheckLock(cfg *broker.Config) error {
 	}
 	cfg.KafkaTLS, cfg.ClusterTLS, cfg.GossipKeys, cfg.AdminAccess = broker.KafkaTLS{}, broker.ClusterTLS{}, "", broker.AdminAccess{}
 	switch {
-	case s.SecureToken != "":
+	case s.secureToken != "":
 		return nil // checking the token would consume it
-	case s.SecureBundle == "":
-		return s.mayFound(cfg)
+	case s.secureBundle == "":
+		return s.checkSingleNode(cfg)
 	}
-	_, err := pki.Read(s.SecureBundle)
+	_, err := pki.Read(s.secureBundle)
 	return err
 }
 
 // errNotAlone rejects --secure alone on a node that must share its bundle with others.
 var errNotAlone = errors.New("--secure alone is for a new single node: generate a bundle with 'chronik secure init' and give it to each node as --secure-bundle, or invite this node into a secured cluster with 'chronik secure invite'")
 
-// mayFound returns an error unless the node can only be the first of a new cluster.
-func (s *Settings) mayFound(cfg *broker.Config) error {
+// checkSingleNode returns an error unless the node can only be the first of a new cluster.
+func (s *settings) checkSingleNode(cfg *broker.Config) error {
 	_, err := os.Stat(filepath.Join(cfg.DataDir, broker.IdentityFile))
 	if err == nil || len(cfg.Join) > 0 || cfg.Expect > 1 {
 		return errNotAlone
@@ -135,19 +134,19 @@ func (s *Settings) mayFound(cfg *broker.Config) error {
 	return nil
 }
 
-// serveLocked is serve for a node that may have to be secured.
-func (s *Settings) serveLocked(ctx context.Context, cfg broker.Config, out io.Writer, begin time.Time) error {
+// serveSecured is serve for a node that may have to be secured.
+func (s *settings) serveSecured(ctx context.Context, cfg broker.Config, out io.Writer, begin time.Time) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if err := s.MakeLock(ctx, &cfg); err != nil {
+	if err := s.openSecure(ctx, &cfg); err != nil {
 		return err
 	}
 	return serve(ctx, cfg, out, begin)
 }
 
-// MakeLock writes the files of a secured node, and renews its certificates until ctx ends.
-func (s *Settings) MakeLock(ctx context.Context, cfg *broker.Config) error {
-	if !s.locked() {
+// openSecure writes the files of a secured node, and renews its certificates until ctx ends.
+func (s *settings) openSecure(ctx context.Context, cfg *broker.Config) error {
+	if !s.secured() {
 		return nil
 	}
 	first, err := s.firstBundle(ctx, cfg)
@@ -178,24 +177,24 @@ func (s *Settings) MakeLock(ctx context.Context, cfg *broker.Config) error {
 }
 
 // firstBundle returns the bundle for a node's first secured start, and nil at later starts.
-func (s *Settings) firstBundle(ctx context.Context, cfg *broker.Config) (*pki.Bundle, error) {
+func (s *settings) firstBundle(ctx context.Context, cfg *broker.Config) (*pki.Bundle, error) {
 	switch {
 	case s.hasBundle():
 		return nil, nil
-	case s.SecureToken != "":
+	case s.secureToken != "":
 		given, err := s.redeem(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("--%s: %w", tokenFlag, err)
 		}
 		return given, nil
-	case s.SecureBundle != "":
-		given, err := pki.Read(s.SecureBundle)
+	case s.secureBundle != "":
+		given, err := pki.Read(s.secureBundle)
 		if err != nil {
 			return nil, fmt.Errorf("--secure-bundle: %w", err)
 		}
 		return given, nil
 	}
-	if err := s.mayFound(cfg); err != nil {
+	if err := s.checkSingleNode(cfg); err != nil {
 		return nil, err
 	}
 	dir := filepath.Join(cfg.DataDir, broker.SecureDir)
@@ -203,7 +202,7 @@ func (s *Settings) firstBundle(ctx context.Context, cfg *broker.Config) (*pki.Bu
 	if err != nil {
 		return nil, err
 	}
-	made, err := secure.FoundCluster(dir, secure.FirstAdmin, to)
+	made, err := pki.Generate(dir, pki.FirstAdmin, to)
 	if err != nil {
 		return nil, err
 	}
@@ -213,8 +212,8 @@ func (s *Settings) firstBundle(ctx context.Context, cfg *broker.Config) (*pki.Bu
 
 // offerBundle handles --secure-bundle and --secure-token on a node that already has a bundle.
 // A successor begins a rotation, and an unrelated bundle is an error.
-func (s *Settings) offerBundle(node *pki.Node, log *zerolog.Logger) error {
-	if s.SecureToken != "" {
+func (s *settings) offerBundle(node *pki.Node, log *zerolog.Logger) error {
+	if s.secureToken != "" {
 		log.Warn().Msg("--" + tokenFlag + " is ignored because the data directory already has a bundle; to replace that, see 'chronik secure rotate'")
 	}
 	given, err := s.laterBundle()
@@ -225,18 +224,18 @@ func (s *Settings) offerBundle(node *pki.Node, log *zerolog.Logger) error {
 	case err == nil:
 		return node.Sync()
 	case given == nil, errors.Is(err, pki.ErrReplaced):
-		log.Warn().Err(err).Str("file", s.SecureBundle).Msg("--secure-bundle is ignored; the node uses the bundle in its data directory")
+		log.Warn().Err(err).Str("file", s.secureBundle).Msg("--secure-bundle is ignored; the node uses the bundle in its data directory")
 		return nil
 	}
-	return fmt.Errorf("--secure-bundle %s: %w", s.SecureBundle, err)
+	return fmt.Errorf("--secure-bundle %s: %w", s.secureBundle, err)
 }
 
 // laterBundle reads --secure-bundle after the first start, when its file may have been deleted.
-func (s *Settings) laterBundle() (*pki.Bundle, error) {
-	if s.SecureBundle == "" {
+func (s *settings) laterBundle() (*pki.Bundle, error) {
+	if s.secureBundle == "" {
 		return nil, nil
 	}
-	given, err := pki.Read(s.SecureBundle)
+	given, err := pki.Read(s.secureBundle)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
@@ -244,14 +243,14 @@ func (s *Settings) laterBundle() (*pki.Bundle, error) {
 }
 
 // checkLaterBundle returns the error with which offerBundle would stop a start.
-func (s *Settings) checkLaterBundle(dir string) error {
+func (s *settings) checkLaterBundle(dir string) error {
 	node, err := pki.Load(dir)
 	if err != nil {
 		return err
 	}
 	if given, _ := s.laterBundle(); given != nil { // an unreadable file is only a warning
 		if err := node.Check(given); err != nil && !errors.Is(err, pki.ErrReplaced) {
-			return fmt.Errorf("--secure-bundle %s: %w", s.SecureBundle, err)
+			return fmt.Errorf("--secure-bundle %s: %w", s.secureBundle, err)
 		}
 	}
 	return nil

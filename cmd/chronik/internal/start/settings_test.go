@@ -21,9 +21,9 @@ import (
 )
 
 // loaded returns start's settings from flags, variables and a config file.
-func loaded(t *testing.T, args, environ []string, config string) (Settings, []string, error) {
+func loaded(t *testing.T, args, environ []string, config string) (settings, []string, error) {
 	t.Helper()
-	var s Settings
+	var s settings
 	f := pflag.NewFlagSet("start", pflag.ContinueOnError)
 	s.add(f)
 	cli.NormalizeFlags(f)
@@ -54,13 +54,17 @@ tail-bytes: 64MiB
 	s, unknown, err := loaded(t, []string{"--data-dir", "flag", "--default-partitions=5"}, environ, config)
 	require.NoError(t, err)
 	require.Empty(t, unknown)
-	require.Equal(t, Settings{
-		DataDir: "flag", kafkaAddr: "file:1", adminAddr: "env:2", autoCreateTopics: false,
-		login:       broker.Login{OAuth: new(broker.OAuth).WithDefaults()},
-		formTimeout: 5 * time.Minute, groupRebalanceDelay: 3 * time.Second,
-		groupMinSession: 6 * time.Second, groupMaxSession: 30 * time.Minute, offsetsRetention: 7 * 24 * time.Hour,
-		defaultPartitions: 5, offsetPartitions: 7, tailBytes: 64 << 20,
-		replicaSelector: "rack-aware", scrubInterval: 7 * 24 * time.Hour, checkpointInterval: time.Minute, shutdownTimeout: 3 * time.Second, replaceVoterAfter: 5 * time.Minute, logLevel: "info", logFormat: "auto",
+	require.Equal(t, settings{
+		node: broker.Config{
+			DataDir: "flag", KafkaAddr: "file:1", AdminAddr: "env:2",
+			Login:       broker.Login{OAuth: new(broker.OAuth).WithDefaults()},
+			FormTimeout: 5 * time.Minute, GroupRebalanceDelay: 3 * time.Second,
+			GroupMinSessionTimeout: 6 * time.Second, GroupMaxSessionTimeout: 30 * time.Minute, OffsetsRetention: 7 * 24 * time.Hour,
+			DefaultPartitions: 5, OffsetsPartitions: 7, TailBytes: 64 << 20,
+			RetainLogBytes: 64 << 20, MoveBytesPerSecond: 64 << 20, SnapshotBytesPerSecond: 32 << 20, ScrubBytesPerSecond: 8 << 20,
+			ReplicaSelector: "rack-aware", ScrubInterval: 7 * 24 * time.Hour, CheckpointInterval: time.Minute, ShutdownTimeout: 3 * time.Second, ReplaceVoterAfter: 5 * time.Minute,
+		},
+		autoCreateTopics: false, logLevel: "info", logFormat: "auto",
 	}, s)
 	cfg, err := s.brokerConfig(os.Stderr)
 	require.NoError(t, err)
@@ -109,7 +113,7 @@ func TestOwnAddressesFollowJoin(t *testing.T) {
 func TestSettingsFlagEqualToDefaultWins(t *testing.T) {
 	s, _, err := loaded(t, []string{"--data-shards", "4"}, []string{"CHRONIK_DATA_SHARDS=9"}, "data-shards: 8\n")
 	require.NoError(t, err)
-	require.Equal(t, 4, s.dataShards)
+	require.Equal(t, 4, s.node.DataShardsPerNode)
 }
 
 // Goal: a list can be given as one value with commas or as a YAML list.
@@ -117,14 +121,14 @@ func TestSettingsLists(t *testing.T) {
 	for _, config := range []string{"join: a:1,b:2\n", "join: [a:1, b:2]\n", "join:\n  - a:1\n  - b:2\n"} {
 		s, _, err := loaded(t, nil, nil, config)
 		require.NoError(t, err)
-		require.Equal(t, []string{"a:1", "b:2"}, s.join)
+		require.Equal(t, []string{"a:1", "b:2"}, s.node.Join)
 	}
 }
 
 // Goal: every flag has a variable and a key.
 func TestSettingsEveryFlagIsAVariableAndAKey(t *testing.T) {
 	values := map[string]string{"bool": "false", "int": "7", "int32": "7", "duration": "7s", "size": "7MiB", "string": "seven", "stringSlice": "a:1,b:2"}
-	var defaults Settings
+	var defaults settings
 	f := pflag.NewFlagSet("start", pflag.ContinueOnError)
 	defaults.add(f)
 	f.VisitAll(func(flag *pflag.Flag) {
@@ -153,14 +157,14 @@ func TestSettingsAreText(t *testing.T) {
 	for _, word := range []string{"010", "1.10", "0x1F", "1e3", "1_000", "+7", "yes", "True", "2026-01-31", "2026-01-31T08:00:00Z", ".inf", "0o17", "12:30:45", "9223372036854775808"} {
 		fromFile, _, err := loaded(t, nil, nil, "rack: "+word+"\n")
 		require.NoError(t, err, word)
-		require.Equal(t, word, fromFile.rack)
+		require.Equal(t, word, fromFile.node.Rack)
 		fromFile, _, err = loaded(t, nil, nil, "join: ["+word+", "+word+"]\n")
 		require.NoError(t, err, word)
-		require.Equal(t, []string{word, word}, fromFile.join)
+		require.Equal(t, []string{word, word}, fromFile.node.Join)
 	}
 	s, _, err := loaded(t, nil, nil, "rack: \"010\" # the third one\n")
 	require.NoError(t, err)
-	require.Equal(t, "010", s.rack)
+	require.Equal(t, "010", s.node.Rack)
 }
 
 // Goal: no setting is without effect: with another value of any flag the node's
@@ -202,7 +206,7 @@ func TestSettingsReachTheNode(t *testing.T) {
 	for _, name := range []string{"jwks", "jwks-ca", "jwks-refresh", "issuer", "audience", "principal-claim", "principal-prefix", "clock-skew"} {
 		beside["oauth-"+name] = []string{"--oauth-jwks=https://127.0.0.1:7", "--oauth-issuer=a", "--oauth-audience=b"}
 	}
-	var s Settings
+	var s settings
 	f := pflag.NewFlagSet("start", pflag.ContinueOnError)
 	s.add(f)
 	f.VisitAll(func(flag *pflag.Flag) {
@@ -223,8 +227,8 @@ func TestSettingsStopBeforeDockerKills(t *testing.T) {
 	require.NoError(t, err)
 	cfg := broker.Config{}
 	cfg.EnsureDefaults()
-	require.Equal(t, cfg.ShutdownTimeout, s.shutdownTimeout)
-	require.Less(t, s.shutdownTimeout+relayPatience, 10*time.Second)
+	require.Equal(t, cfg.ShutdownTimeout, s.node.ShutdownTimeout)
+	require.Less(t, s.node.ShutdownTimeout+relayFlushTimeout, 10*time.Second)
 }
 
 // Goal: a wrong setting is refused with its name and where it came from.
@@ -289,12 +293,12 @@ func TestSettingsAreReadAsTyped(t *testing.T) {
 		want, _, err := loaded(t, []string{"--" + c.key + "=" + c.same}, nil, "")
 		require.NoError(t, err)
 		unquoted := strings.Trim(c.text, "'")
-		for where, read := range map[string]func() (Settings, []string, error){
-			"flag": func() (Settings, []string, error) { return loaded(t, []string{"--" + c.key + "=" + unquoted}, nil, "") },
-			"variable": func() (Settings, []string, error) {
+		for where, read := range map[string]func() (settings, []string, error){
+			"flag": func() (settings, []string, error) { return loaded(t, []string{"--" + c.key + "=" + unquoted}, nil, "") },
+			"variable": func() (settings, []string, error) {
 				return loaded(t, nil, []string{variableOf(c.key) + "=" + unquoted + "\r"}, "")
 			},
-			"file": func() (Settings, []string, error) { return loaded(t, nil, nil, "\ufeff"+c.key+": "+c.text+"\r\n") },
+			"file": func() (settings, []string, error) { return loaded(t, nil, nil, "\ufeff"+c.key+": "+c.text+"\r\n") },
 		} {
 			got, _, err := read()
 			require.NoError(t, err, "%s %s", where, c.key)
@@ -317,6 +321,6 @@ func TestSettingsKnowTheHomeDirectory(t *testing.T) {
 	t.Setenv("HOME", "/home/x")
 	s, _, err := loaded(t, []string{"--gossip-keys=~/keys"}, nil, "data-dir: ~/data\n")
 	require.NoError(t, err)
-	require.Equal(t, "/home/x/data", s.DataDir)
-	require.Equal(t, "/home/x/keys", s.gossipKeys)
+	require.Equal(t, "/home/x/data", s.node.DataDir)
+	require.Equal(t, "/home/x/keys", s.node.GossipKeys)
 }

@@ -134,7 +134,7 @@ func loadFile(flags *pflag.FlagSet, path string) (map[string]given, error) {
 	var errs []error
 	for key, node := range nodes {
 		source := fmt.Sprintf("config file %s: line %d: %s", path, node.Line, key)
-		words, ok := wordsOf(&node)
+		words, ok := valuesOf(&node)
 		switch {
 		case key == "config" || !isSetting(flags, key):
 			err := fmt.Errorf("config file %s: line %d: unknown key %q", path, node.Line, key)
@@ -182,12 +182,12 @@ func oneDocument(raw []byte) (map[string]yaml.Node, error) {
 	return nil, fmt.Errorf("line %d: a second document begins after ---: put all settings into one", more.Line)
 }
 
-// wordsOf returns a value, or those of a list, as they are written; none if it is empty. ok is
+// valuesOf returns a value, or those of a list, as they are written; none if it is empty. ok is
 // false if it is anything else.
-func wordsOf(node *yaml.Node) (words []string, ok bool) {
+func valuesOf(node *yaml.Node) (words []string, ok bool) {
 	switch node.Kind {
 	case yaml.AliasNode:
-		return wordsOf(node.Alias)
+		return valuesOf(node.Alias)
 	case yaml.ScalarNode:
 		if node.Tag == "!!null" {
 			return nil, true
@@ -195,7 +195,7 @@ func wordsOf(node *yaml.Node) (words []string, ok bool) {
 		return []string{node.Value}, true
 	case yaml.SequenceNode:
 		for _, item := range node.Content {
-			word, ok := wordsOf(item)
+			word, ok := valuesOf(item)
 			if !ok || len(word) > 1 {
 				return nil, false
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"chronik/actors/broker"
+	"chronik/actors/chaos"
 	"chronik/cmd/chronik/internal/cli"
 	"chronik/cmd/chronik/internal/heap"
 	"chronik/wal"
@@ -54,9 +55,9 @@ nodes, then make it the first, then remove the old one.
 Exit codes: 0 stopped cleanly, 1 failed, 2 wrong usage, 74 the storage failed
 (damaged data, or a disk that did not write or did not answer).`
 
-// Command returns the start command.
-func Command() *cobra.Command {
-	var s Settings
+// Command returns the start command. With --chaos, the node kills or pauses itself through process.
+func Command(process chaos.Process) *cobra.Command {
+	s := settings{node: broker.Config{ChaosProcess: process}}
 	var check bool
 	cmd := &cobra.Command{
 		Use: "start", Short: "Run a node", GroupID: cli.GroupNode,
@@ -74,7 +75,7 @@ func Command() *cobra.Command {
 			// die of its next line.
 			signal.Ignore(syscall.SIGPIPE)
 			from, err := load(cmd.Flags(), os.Environ())
-			s.stayLocked(from)
+			s.keepSecured(from)
 			err = errors.Join(err, s.defaultAudit(from))
 			if check {
 				return s.check(cmd, from, err)
@@ -93,8 +94,8 @@ func Command() *cobra.Command {
 				}
 				line.Msg("variable is not known and has no effect")
 			}
-			return WithFailureMarker(cmd.Context(), s.failureMarker, &cfg.Logger, func() error {
-				return s.serveLocked(cmd.Context(), cfg, cmd.OutOrStdout(), begin)
+			return withFailureMarker(cmd.Context(), s.failureMarker, &cfg.Logger, func() error {
+				return s.serveSecured(cmd.Context(), cfg, cmd.OutOrStdout(), begin)
 			})
 		},
 	}
@@ -127,18 +128,18 @@ func serve(ctx context.Context, cfg broker.Config, out io.Writer, begin time.Tim
 // broker.ErrSuperseded.
 func serveOnce(ctx context.Context, cfg broker.Config, out io.Writer, signals <-chan os.Signal, begin time.Time) error {
 	cfg.OnAnswering = func(a broker.Addrs) {
-		tell(cfg, "READY=1\nSTATUS=waiting for the cluster, http://"+a.Admin+"/ready says for what")
+		notifyState(cfg, "READY=1\nSTATUS=waiting for the cluster, http://"+a.Admin+"/ready says for what")
 	}
 	b, err := startBroker(ctx, cfg, signals)
 	if err != nil || b == nil {
-		return StartError(cfg, err)
+		return startError(cfg, err)
 	}
 	a := b.Addrs()
 	var more strings.Builder
 	for _, l := range a.Listeners[1:] {
 		fmt.Fprintf(&more, " kafka.%s=%s", l.Name, l.Addr)
 	}
-	tell(cfg, "STATUS=serving Kafka clients at "+a.Kafka)
+	notifyState(cfg, "STATUS=serving Kafka clients at "+a.Kafka)
 	fmt.Fprintf(out, "chronik ready kafka=%s%s admin=%s raft=%s gossip=%s cluster_id=%s node_id=%d took=%v\n",
 		a.Kafka, more.String(), a.Admin, a.Raft, a.Gossip, b.ClusterID(), b.NodeID(), time.Since(begin).Round(time.Millisecond))
 	if err := untilStopped(b, cfg, signals); errors.Is(err, broker.ErrSuperseded) {
@@ -146,7 +147,7 @@ func serveOnce(ctx context.Context, cfg broker.Config, out io.Writer, signals <-
 	} else if err != nil {
 		return fatal(err)
 	}
-	tell(cfg, "STOPPING=1\nSTATUS=stopping")
+	notifyState(cfg, "STOPPING=1\nSTATUS=stopping")
 	closed := make(chan error, 1)
 	go func() { closed <- b.Close(ctx) }()
 	select {
@@ -204,8 +205,8 @@ func startBroker(ctx context.Context, cfg broker.Config, signals <-chan os.Signa
 	}
 }
 
-// StartError explains why a node did not start.
-func StartError(cfg broker.Config, err error) error {
+// startError explains why a node did not start.
+func startError(cfg broker.Config, err error) error {
 	var (
 		storage *broker.StorageError
 		damage  *wal.CorruptionError
@@ -218,7 +219,7 @@ func StartError(cfg broker.Config, err error) error {
 	case errors.As(err, &storage), errors.As(err, &damage):
 		return cli.StorageFailure(err)
 	}
-	return explainRefusal(err)
+	return explainResources(err)
 }
 
 // fatal tells a node that its cluster does not want, or that a bug has stopped, from

@@ -14,14 +14,14 @@ import (
 	"chronik/internal/machine"
 )
 
-// explainRefusal names the flags that ask for what this machine does not give: a directory, or
+// explainResources names the flags that ask for what this machine does not give: a directory, or
 // an address, with the process that has it. Other errors, with which they may be joined, stay as
 // they are.
-func explainRefusal(err error) error {
+func explainResources(err error) error {
 	if several, ok := err.(interface{ Unwrap() []error }); ok {
 		var all []error
 		for _, e := range several.Unwrap() {
-			all = append(all, explainRefusal(e))
+			all = append(all, explainResources(e))
 		}
 		return errors.Join(all...)
 	}
@@ -36,7 +36,7 @@ func explainRefusal(err error) error {
 	if strings.HasPrefix(refused.Setting, "listener ") {
 		setting = refused.Setting
 	}
-	if isLate(refused.Err) {
+	if isTransient(refused.Err) {
 		return fmt.Errorf("%s %s: %w; check the address, or start again when the network is up", setting, refused.Addr, refused.Err)
 	}
 	_, port, splitErr := net.SplitHostPort(refused.Addr)
@@ -46,10 +46,10 @@ func explainRefusal(err error) error {
 	return fmt.Errorf("%s %s: port %s is taken by %s; choose another one, or 0 for any that is free", setting, refused.Addr, port, ownerOf(port))
 }
 
-// isLate reports whether an address failed for a reason that can pass: the machine does not have
+// isTransient reports whether an address failed for a reason that can pass: the machine does not have
 // it yet, or its name does not resolve yet. That is not a usage error, so that a service manager
 // restarts the node.
-func isLate(err error) bool {
+func isTransient(err error) bool {
 	if dns, ok := errors.AsType[*net.DNSError](err); ok {
 		return !strings.HasPrefix(dns.Name, "tcp/") // the lookup of a port that is not a number
 	}

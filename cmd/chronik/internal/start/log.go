@@ -3,8 +3,45 @@ package start
 import (
 	"fmt"
 	"io"
+	"time"
 	"unicode/utf8"
+
+	"github.com/rs/zerolog"
+
+	"chronik/cmd/chronik/internal/cli"
+	"chronik/protocol/text"
 )
+
+// showMessage keeps a log line's message from being obeyed; its fields are quoted anyway.
+func showMessage(line map[string]any) error {
+	if message, ok := line[zerolog.MessageFieldName].(string); ok {
+		line[zerolog.MessageFieldName] = text.Show(message)
+	}
+	return nil
+}
+
+func newLogger(level, format string, stream io.Writer) (zerolog.Logger, error) {
+	l, err := zerolog.ParseLevel(level)
+	if err != nil || l < zerolog.DebugLevel || l > zerolog.ErrorLevel {
+		return zerolog.Nop(), cli.Usagef("--log-level %q is not one of debug, info, warn, error", level)
+	}
+	switch format {
+	case "json", "console", "auto":
+	default:
+		return zerolog.Nop(), cli.Usagef("--log-format %q is not one of auto, console, json", format)
+	}
+	out := stream
+	if format == "console" || format == "auto" && cli.OnTerminal(stream) {
+		out = zerolog.ConsoleWriter{Out: stream, TimeFormat: time.TimeOnly, NoColor: !cli.OnTerminal(stream), FormatPrepare: showMessage}
+	}
+	logger := zerolog.New(shortTexts{out}).Level(l).With().Timestamp().Logger()
+	if r, ok := stream.(*relay); ok {
+		r.onLoss(func(lost int) {
+			logger.Warn().Int("lines", lost).Msg("log lines were dropped, because nobody read the log")
+		})
+	}
+	return logger, nil
+}
 
 // logTextMax is the longest text in a log line, in bytes. Much of what is logged comes from
 // clients, whose names may have megabytes.

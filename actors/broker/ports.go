@@ -63,13 +63,13 @@ func (b *Broker) settings() node.Settings {
 	}
 }
 
-func (b *Broker) actorOptions() core.Options {
+func (b *Broker) actorOptions() node.Options {
 	cfg := &b.cfg
 	memory := groups.NewMemory(cfg.MemoryBytes / memberShare)
 	b.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_coordinator_member_bytes", Help: "Bytes that members of consumer groups have brought along and that this node keeps.",
 	}, func() float64 { return float64(memory.Used()) }))
-	return core.Options{
+	return node.Options{
 		Placement:    placement.Params{DataShardsPerNode: cfg.DataShardsPerNode},
 		Checkpointer: checkpointer.Options{Interval: cfg.CheckpointInterval},
 		Controller:   controller.Options{ReplaceAfter: cfg.ReplaceVoterAfter, RetireAfter: cfg.RetireShardAfter},

@@ -2,6 +2,13 @@ package node
 
 import (
 	"context"
+	"sync/atomic"
+
+	"chronik/actors/control/membership"
+	"chronik/actors/coordinators"
+	"chronik/actors/shards/mover"
+	"chronik/actors/shards/partition"
+	"chronik/actors/shards/retention"
 
 	"chronik/actors/health/doctor"
 	"chronik/actors/node/changes"
@@ -20,7 +27,7 @@ type Settings struct {
 	// Self describes the node. Its name and boot epoch come from the data directory instead.
 	Self      core.Self
 	Dir       datadir.Options
-	Actors    core.Options
+	Actors    Options
 	Lifecycle lifecycle.Options
 	Integrity integrity.Options
 	// Facts adds the health facts that only the owner knows: clients and certificates.
@@ -34,61 +41,71 @@ type Node struct {
 	Integrity *integrity.Checker
 	Monitor   *status.Monitor
 
+	Coordinators coordinators.Services
+
+	Options *Options
+	Table   partition.Table // partitions hosted here
+	Moving  *mover.Shards   // local sources and targets of partition moves
+
 	changes  changes.Runner
 	settings Settings
+	ports    core.Ports
+	stalls   retention.Stalls                    // partitions whose compaction is stuck
+	delay    atomic.Int64                        // see SetDelay
+	giveAway atomic.Pointer[membership.GiveAway] // set during shutdown
 }
 
 // New composes a node.
 func New(ports core.Ports, s Settings) *Node {
-	n := &Node{settings: s}
-	o := &n.settings.Actors
-	n.Node = core.New(ports, s.Self, o)
-	s.Lifecycle.Host = n.host
+	o := &s.Actors
+	n := &Node{Node: core.New(ports, s.Self, o.Placement), Coordinators: coordinators.New(&o.Coordinators), Options: o, settings: s, ports: ports}
+	core.HandleEarly(&n.Network, methodClock, core.Plain(n.ownClock))
+	core.Handle(&n.Network, methodPull, core.Plain(n.pull))
+	core.Handle(&n.Network, methodSeal, n.seal)
+	for _, set := range n.Coordinators.Host {
+		for name, method := range set.Kind.Methods {
+			core.Handle(&n.Network, name, method)
+		}
+	}
 	n.changes = changes.Runner{Identity: &n.Identity, Scheduler: &n.Scheduler, RunState: &n.RunState, Network: &n.Network, Cluster: n.Node}
 	n.changes.Handle()
 	n.Lifecycle = lifecycle.New(lifecycle.Deps{
 		Identity: &n.Identity, Scheduler: &n.Scheduler, RunState: &n.RunState, Network: &n.Network, Store: &n.Store, MetaClient: &n.MetaClient,
-		Actors: &n.Actors, Cluster: n.Node, Host: n.Node, Changes: &n.changes, Shards: &n.Shards, Random: ports.Random,
+		Actors: &n.Actors, Cluster: n.Node, Replicator: n, Changes: &n.changes, Shards: &n.Shards, Random: ports.Random,
 	}, s.Lifecycle)
 	n.Integrity = integrity.New(integrity.Deps{
 		Identity: &n.Identity, Scheduler: &n.Scheduler, RunState: &n.RunState, Network: &n.Network, MetaClient: &n.MetaClient,
-		Actors: &n.Actors, Shards: &n.Shards, Leaders: &n.Leaders, Divided: &n.Divided, Metrics: n.Metrics, Restored: n.Coordinators.Restored,
+		Actors: &n.Actors, Shards: &n.Shards, Leaders: &n.Leaders, Divided: &n.Divided, Metrics: ports.Metrics, Restored: n.Coordinators.Restored,
 	}, s.Integrity)
 	n.Monitor = status.New(status.Deps{
 		Identity: &n.Identity, Scheduler: &n.Scheduler, RunState: &n.RunState, Network: &n.Network, Store: &n.Store, MetaClient: &n.MetaClient,
-		Actors: &n.Actors, Replication: n.Node, Shards: &n.Shards, Leaders: &n.Leaders, Table: &n.Table, Stalls: &n.Stalls,
-		Groups: n.Coordinators.Groups, Metrics: n.Metrics, Predecessor: n.Lifecycle.Predecessor,
+		Actors: &n.Actors, Replication: n, Shards: &n.Shards, Leaders: &n.Leaders, Table: &n.Table, Stalls: &n.stalls,
+		Groups: n.Coordinators.Groups, Metrics: ports.Metrics, Predecessor: n.Lifecycle.Predecessor,
 	}, s.Facts)
-	o.Hooks = core.Hooks{
-		MayBegin: n.Lifecycle.MayBegin, EndsFor: n.Lifecycle.RejoinsFor, Remove: n.Lifecycle.Remove,
-		OnDamage: n.Integrity.Damaged, OnImage: n.Lifecycle.ImageChanged, OnRole: n.Lifecycle.Poke,
-	}
+	o.OnDamage, o.OnImage = n.Integrity.Damaged, n.Lifecycle.ImageChanged
 	o.Metadata.Leaderless, o.Membership.Parting = n.Lifecycle.CheckRemoval, n.Lifecycle.IsParting
 	o.Coordinators.Groups.OnStatus = n.Monitor.SetStandings
 	o.Coordinators.Transactions.OnEnd, o.Coordinators.Transactions.OnStatus = n.Monitor.TxnEnded, n.Monitor.SetTxnStanding
 	return n
 }
 
-// Open opens the data directory.
-func (n *Node) Open() error {
-	if err := n.Node.Open(n.settings.Dir); err != nil {
+// Open opens the data directory and loads the node's identity and wall clock from it.
+func (n *Node) Open() (err error) {
+	dir := n.settings.Dir
+	dir.Random, dir.Now, dir.Logger = n.ports.Random, n.ports.Machine.Now(), n.Logger
+	if n.Dir, err = datadir.Open(dir); err != nil {
 		return err
 	}
+	id := n.Dir.Identity()
+	n.Name, n.BootEpoch = id.Name, id.Boots
+	n.SetMembership(&id)
+	n.Clock = n.newClock()
 	return n.Lifecycle.LoadState()
 }
 
 // Start returns when the node can serve clients. ctx bounds only the startup. After some errors the
 // node must be built and started again; see [lifecycle.RestartReason].
 func (n *Node) Start(ctx context.Context) error { return n.Lifecycle.Start(ctx) }
-
-// host starts the replicas that the metadata assigns to this node, and their monitoring.
-func (n *Node) host() error {
-	n.Monitor.Measure()
-	if err := n.Integrity.Start(); err != nil {
-		return err
-	}
-	return n.Host()
-}
 
 // Serve marks the node as serving, once its clients can connect. It does not wait for the catch-up.
 func (n *Node) Serve() {

@@ -21,7 +21,9 @@ func TestNodeUsesOnlyItsPorts(t *testing.T) {
 	files, err := filepath.Glob("*/*.go")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
-	for _, name := range append(files, "node.go", "stop.go") {
+	own, err := filepath.Glob("*.go")
+	require.NoError(t, err)
+	for _, name := range append(files, own...) {
 		if strings.HasSuffix(name, "_test.go") || name == filepath.Join("datadir", "inspect.go") { // for nodes that do not run
 			continue
 		}

@@ -48,7 +48,7 @@ func (n *node) settings() whole.Settings {
 		Lifecycle: lifecycle.Options{Expect: n.expect, Seeded: len(w.nodes) > 1, FormTimeout: time.Hour, ShutdownTimeout: 8 * time.Second, GarbagePause: time.Second, Storage: storage{n}},
 		Integrity: integrity.Options{ScrubInterval: scrub, DigestInterval: 3 * time.Second, ScrubPace: atOnce, FillPace: atOnce, RecordsBytes: 400},
 		Facts:     func(*doctor.Facts) {},
-		Actors: core.Options{
+		Actors: whole.Options{
 			Placement:    params,
 			Checkpointer: checkpointer.Options{Interval: w.weather.checkpoint},
 			Controller:   controller.Options{FenceAfter: 2 * time.Second},

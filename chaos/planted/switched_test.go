@@ -65,7 +65,7 @@ var simulated = []switched{
 
 	// Fixes of compaction and DeleteRecords, taken out.
 	before("deleted-key-returns-by-move", "actors/shards/mover/step.go", "return c.splice.Admit(", "return nil"),
-	also("deleted-key-returns-by-move", "actors/node/core/moves.go", "!t.Config.Compacts()"),
+	also("deleted-key-returns-by-move", "actors/node/moves.go", "!t.Config.Compacts()"),
 	{"deleted-key-returns", "cluster/replica/held.go", "err == nil && complete", "err == nil && (complete || ON && l.log.View().CleanEnd() <= h.end)"},
 	never("rebuild-interrupted", "wal/partlog/repair.go", "m.rebuildTo > 0 && !l.rebuilding.Load()"),
 	{"trimmed-abort", "protocol/batch/aborted.go", "rows[i].LastStable > b.LastOffset()", "rows[i].LastStable > b.LastOffset() || ON && rows[i].LastStable > offset"},

@@ -17,17 +17,17 @@ type Actors struct {
 }
 
 // Actor refers to one of the node's actors. The zero value refers to none.
-type Actor struct{ ref atomic.Pointer[runtime.Ref] }
+type Actor struct{ Ref atomic.Pointer[runtime.Ref] }
 
 // Send sends msg to the actor, if it has been spawned.
 func (a *Actor) Send(msg any) {
-	if ref := a.ref.Load(); ref != nil {
+	if ref := a.Ref.Load(); ref != nil {
 		ref.Send(msg)
 	}
 }
 
 // Runs reports whether the actor has been spawned.
-func (a *Actor) Runs() bool { return a.ref.Load() != nil }
+func (a *Actor) Runs() bool { return a.Ref.Load() != nil }
 
 // Spawn starts an actor and stores it in a, which may be nil. brief, if set, then sends the actor
 // the current state, which covers events that it missed before it was stored.
@@ -37,7 +37,7 @@ func (s *Actors) Spawn(a *Actor, name string, producer func() runtime.Actor, bri
 		return err
 	}
 	if a != nil {
-		a.ref.Store(ref)
+		a.Ref.Store(ref)
 	}
 	if brief != nil {
 		brief(ref)

@@ -13,14 +13,6 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// Peer methods of partition moves.
-const (
-	// methodPull requests records from a replica of the partition's source shard.
-	methodPull = "moves.pull"
-	// methodSeal asks the leader of the source shard to stop accepting writes.
-	methodSeal = "moves.seal"
-)
-
 // AnswerTimeout bounds the wait for a peer when collecting the cluster's state.
 const AnswerTimeout = time.Second
 

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"chronik/wal/partlog"
+
 	"chronik/actors/control/formation"
 	"chronik/actors/node/datadir"
 	"chronik/cluster/metafsm"
@@ -103,3 +105,12 @@ func recoverCommand(dir string) string {
 
 // plainRunes need no quotes.
 const plainRunes = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+,:=@"
+
+// OriginAt returns the origin of a chunk from a peer. Releases before feature level 3 send none;
+// the peer's registration stands in for it.
+func OriginAt(peer *metafsm.Broker, sent partlog.Origin) partlog.Origin {
+	if sent.Node == "" {
+		return partlog.Origin{Node: peer.Name, Boot: peer.BootEpoch}
+	}
+	return sent
+}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"chronik/cluster/gossip"
+
 	"chronik/actors/control/controller"
 	"chronik/actors/runtime"
 	"chronik/cluster/metafsm"
@@ -37,7 +39,7 @@ func (n *Network) Linked() []string {
 }
 
 // Unreached returns the nodes that are not connected, except those that have never started.
-func (n *Node) Unreached() (out []*metafsm.Broker) {
+func (n *Replication) Unreached() (out []*metafsm.Broker) {
 	for _, b := range n.Image.Load().Brokers() {
 		if b.ID != n.ID() && b.BootEpoch != 0 && !n.IsLinked(b.Name) {
 			out = append(out, b)
@@ -46,9 +48,9 @@ func (n *Node) Unreached() (out []*metafsm.Broker) {
 	return out
 }
 
-// tellPeers sends a controller the state of each link, with the peer's boot epoch from gossip. The
+// SendLinks sends a controller the state of each link, with the peer's boot epoch from gossip. The
 // controller ignores duplicates.
-func (n *Node) tellPeers(ref *runtime.Ref) {
+func (n *Node) SendLinks(ref *runtime.Ref) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	v := n.Peers.View()
@@ -86,4 +88,18 @@ func (n *Node) Settling(shardID uint64, leader int32) bool {
 	defer n.mu.Unlock()
 	lost, ok := n.lost[node.Name]
 	return ok && n.Since(lost) < settlingWindow
+}
+
+// IsStopping reports whether a node has announced its shutdown. The local node also counts as
+// stopping during startup, so that it takes over no leadership.
+func (n *Node) IsStopping(node int32) bool {
+	if node == n.ID() {
+		return !n.Ready.Load()
+	}
+	other := n.Image.Load().Broker(node)
+	if other == nil {
+		return false
+	}
+	e, _ := n.Peers.View().Find(other.Name)
+	return e.Health == gossip.HealthStopping
 }

@@ -95,3 +95,22 @@ func (m *MetaClient) PartitionName(id uint64) string {
 
 // HasCluster reports whether image, which may be nil, belongs to an initialized cluster.
 func HasCluster(image *metafsm.Image) bool { return image != nil && image.ClusterID() != "" }
+
+// InitialMembers returns the members that a shard's Raft group was bootstrapped with. A replica
+// that starts late needs all of them, because they are the first entries of every replica's log.
+// Without them it would miss later membership changes or form a group of its own. A node that has
+// since been removed therefore gets a unique placeholder name.
+func InitialMembers(image *metafsm.Image, s *metafsm.Shard) []metafsm.Member {
+	out := make([]metafsm.Member, 0, len(s.Initial))
+	for _, r := range s.Initial {
+		m := metafsm.Member{Name: fmt.Sprintf("removed-%d", r.NodeID), ReplicaID: r.ReplicaID}
+		if b := image.Broker(r.NodeID); b != nil {
+			m.Name = b.Name
+		}
+		out = append(out, m)
+	}
+	return out
+}
+
+// SetClient sets the result of Client, once the metadata actor runs.
+func (m *MetaClient) SetClient(c *metadata.Client) { m.client = c }

@@ -70,12 +70,3 @@ func (s *Scheduler) Wait(ctx context.Context, signal <-chan struct{}, d time.Dur
 
 // Since returns the time elapsed since a value of [runtime.Work.Now].
 func (s *Scheduler) Since(then time.Time) time.Duration { return s.Work.Now().Sub(then) }
-
-// awaited is a [runtime.Work] whose jobs [Scheduler.AwaitJobs] waits for.
-type awaited struct {
-	runtime.Work
-	n *Node
-}
-
-// Go implements runtime.Work.
-func (w awaited) Go(name string, job func()) { w.n.Go(name, job) }

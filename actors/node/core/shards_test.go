@@ -9,6 +9,7 @@ import (
 	"chronik/actors/runtime"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/metafsm/metatest"
+	"chronik/cluster/placement"
 )
 
 // While leadership moves, nobody tells the sizes of a shard's partitions. A rebalance that
@@ -59,7 +60,7 @@ func TestInitialMembersOutliveTheirNodes(t *testing.T) {
 // A shard that the cluster gives to a node which is stopping does not make it fail.
 func TestNewShardsDoNotFailAStop(t *testing.T) {
 	t.Parallel()
-	n := New(Ports{Ended: func(err error) { t.Errorf("it has ended: %v", err) }}, Self{}, new(Options))
+	n := New(Ports{Ended: func(err error) { t.Errorf("it has ended: %v", err) }}, Self{}, placement.Params{})
 	system := runtime.NewSystem(runtime.Options{Name: "stopping"})
 	require.NoError(t, system.Shutdown(t.Context()))
 	_, err := system.Spawn(runtime.Props{Name: "commit/2.1", New: func() runtime.Actor { return nil }})

@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 
+	"chronik/cluster/placement"
+
 	"chronik/actors/node/core"
 
 	"github.com/rs/zerolog"
@@ -30,7 +32,7 @@ func (p silentPeers) Call(context.Context, string, string, []byte) ([]byte, erro
 func TestPlansThatStandAreTold(t *testing.T) {
 	t.Parallel()
 	system := runtime.NewSystem(runtime.Options{Name: "test", Logger: zerolog.Nop()})
-	n := managerOf(core.New(core.Ports{System: system, Work: runtime.Goroutines{}, Peers: silentPeers{until: t.Context()}}, core.Self{Name: "n1"}, new(core.Options)))
+	n := managerOf(core.New(core.Ports{System: system, Work: runtime.Goroutines{}, Peers: silentPeers{until: t.Context()}}, core.Self{Name: "n1"}, placement.Params{}))
 	ask := func(id string) (resp standsResponse, err error) {
 		raw, err := msgpack.Marshal(map[string]string{"cluster_id": id})
 		require.NoError(t, err)

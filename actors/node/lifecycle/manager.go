@@ -43,13 +43,13 @@ type Options struct {
 	// GarbagePause is the time between retries of a failed replica cleanup. Default 1 min.
 	GarbagePause time.Duration
 	Storage      Storage
-	// Host starts the replicas that the metadata assigns to this node.
-	Host func() error
 }
 
-// Host starts and stops the node's shard replicas.
-type Host interface {
-	Start() error
+// Replicator starts and stops the node's shard replicas.
+type Replicator interface {
+	StartMetadata() error
+	// Host starts the replicas that the metadata assigns to this node.
+	Host() error
 	DataOptions(shard, id uint64, sink replica.Sink) replica.DataOptions
 	TransferLeaders(ctx context.Context) error
 }
@@ -78,10 +78,10 @@ type Deps struct {
 	*core.MetaClient
 	*core.Actors
 	Cluster
-	Host    Host
-	Changes Changes
-	Shards  *core.Shards
-	Random  func([]byte)
+	Replicator Replicator
+	Changes    Changes
+	Shards     *core.Shards
+	Random     func([]byte)
 }
 
 // Manager manages a node's membership from startup to shutdown.
@@ -147,12 +147,12 @@ func (l *Manager) Start(ctx context.Context) error {
 	if err := l.openStorage(); err != nil {
 		return l.handleLogFailure(ctx, err)
 	}
-	if err := l.Host.Start(); err != nil {
+	if err := l.Replicator.StartMetadata(); err != nil {
 		return err
 	}
 	// A new metadata replica first replays history, which must not start any replicas.
 	if known := l.Log.LastIndex(core.MetaShard, l.MetaReplica()) > 0; known && l.ID() != 0 && len(l.pending) == 0 {
-		if err := l.opts.Host(); err != nil {
+		if err := l.Replicator.Host(); err != nil {
 			return err
 		}
 	}

@@ -16,12 +16,12 @@ import (
 
 // newManager returns that of a node that does not run.
 func newManager(peers *coretest.Peers) *Manager {
-	return managerOf(core.New(coretest.Ports(peers), core.Self{}, new(core.Options)))
+	return managerOf(core.New(coretest.Ports(peers), core.Self{}, placement.Params{}))
 }
 
 // newSecond is newManager for node 2 of two.
 func newSecond(t *testing.T, first gossip.Node) *Manager {
-	n := core.New(coretest.Ports(nil), core.Self{}, new(core.Options))
+	n := core.New(coretest.Ports(nil), core.Self{}, placement.Params{})
 	coretest.Second(t, n, first)
 	return managerOf(n)
 }

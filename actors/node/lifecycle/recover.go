@@ -24,7 +24,7 @@ func (l *Manager) recoverPending(ctx context.Context) error {
 		var failed error
 		done := make(chan struct{})
 		l.Work.Go("recover", func() { // a storage failure makes the node exit, but may block this call
-			failed = l.Log.Rescue(ctx, l.Host.DataOptions(p.Shard, p.Replica, discardSink{}), replica.Rescue{Node: l.Name, From: p.Replica, To: to})
+			failed = l.Log.Rescue(ctx, l.Replicator.DataOptions(p.Shard, p.Replica, discardSink{}), replica.Rescue{Node: l.Name, From: p.Replica, To: to})
 			close(done)
 		})
 		if l.Work.Await(ctx, done) != nil {

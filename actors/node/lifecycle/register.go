@@ -41,7 +41,7 @@ func (l *Manager) join(ctx context.Context) error {
 	}
 	l.removeNowOrLater(l.removeStrays)
 	if !l.Replicas.Runs() {
-		return l.opts.Host()
+		return l.Replicator.Host()
 	}
 	return nil
 }

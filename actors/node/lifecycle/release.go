@@ -22,7 +22,7 @@ func (l *Manager) TransferLeaders(ctx context.Context) error {
 	if l.stale.over.Load() { // it no longer exchanges Raft messages
 		return nil
 	}
-	if l.Host.TransferLeaders(ctx) != nil {
+	if l.Replicator.TransferLeaders(ctx) != nil {
 		l.Logger.Info().Msg("leadership transfer timed out; the remaining shards will elect new leaders")
 	}
 	return nil

@@ -1,9 +1,11 @@
-package core
+package node
 
 import (
 	"context"
 	"sync"
 	"time"
+
+	"chronik/actors/node/core"
 
 	"chronik/actors/peers/wallclock"
 )
@@ -39,7 +41,7 @@ func (n *Node) ownClock(*struct{}) (*clockResponse, error) {
 
 // otherClocks implements wallclock.Options.Others.
 func (n *Node) otherClocks(ctx context.Context, now func() time.Time) (ahead []time.Duration, nodes int) {
-	ctx, cancel := n.Work.Within(ctx, CallTimeout)
+	ctx, cancel := n.Work.Within(ctx, core.CallTimeout)
 	defer cancel()
 	brokers := n.Image.Load().Brokers()
 	var mu sync.Mutex

@@ -1,12 +1,21 @@
-package core
+package node
 
 import (
 	"context"
 	"fmt"
 
+	"chronik/actors/node/core"
+
 	"chronik/cluster/metafsm"
 	"chronik/cluster/replica"
-	"chronik/wal/partlog"
+)
+
+// Peer methods of partition moves.
+const (
+	// methodPull requests records from a replica of the partition's source shard.
+	methodPull = "moves.pull"
+	// methodSeal asks the leader of the source shard to stop accepting writes.
+	methodSeal = "moves.seal"
 )
 
 // moveRequest names a move.
@@ -52,17 +61,8 @@ func (s source) Pull(ctx context.Context, m *metafsm.Move, from int64, maxBytes 
 	}
 	var resp pullResponse
 	err = s.n.CallBulk(ctx, leader.Name, methodPull, &req, &resp)
-	resp.Origin = OriginAt(leader, resp.Origin)
+	resp.Origin = core.OriginAt(leader, resp.Origin)
 	return resp.Chunk, resp.Leads, err
-}
-
-// OriginAt returns the origin of a chunk from a peer. Releases before feature level 3 send none;
-// the peer's registration stands in for it.
-func OriginAt(peer *metafsm.Broker, sent partlog.Origin) partlog.Origin {
-	if sent.Node == "" {
-		return partlog.Origin{Node: peer.Name, Boot: peer.BootEpoch}
-	}
-	return sent
 }
 
 // Seal implements mover.Source.

@@ -1,8 +1,11 @@
-package core
+package node
 
 import (
 	"context"
 	"sync"
+
+	"chronik/actors/node/core"
+	"chronik/actors/shards/replicas"
 
 	"chronik/actors/control/membership"
 	"chronik/actors/control/metadata"
@@ -19,19 +22,19 @@ func (n *Node) LeaderChanged(info raft.LeaderInfo) {
 	if info.IsLocal() {
 		n.Logger.Info().Uint64("shard", info.ShardID).Uint64("term", info.Term).Msg("this node leads the shard")
 	}
-	if info.ShardID != MetaShard {
+	if info.ShardID != core.MetaShard {
 		n.Replicas.Send(info)
 		return
 	}
 	n.Metadata.Send(info)
 	n.Controller.Send(info)
-	n.Membership.Send(events.RoleChanged{ShardID: MetaShard, Leads: info.IsLocal()})
+	n.Membership.Send(events.RoleChanged{ShardID: core.MetaShard, Leads: info.IsLocal()})
 }
 
 // ReplicaRemoved is called when a replica has applied its own removal. Only the metadata shard
 // needs it: the image reports removals from other shards.
 func (n *Node) ReplicaRemoved(shard, _ uint64) {
-	if shard == MetaShard {
+	if shard == core.MetaShard {
 		n.Metadata.Send(metadata.ReplicaRemoved{})
 	}
 }
@@ -56,7 +59,7 @@ func (n *Node) roleChanged(shard uint64, role commit.Role) {
 	n.Coordinators.RoleChanged(changed)
 	n.Membership.Send(changed)
 	n.Mover.Send(changed)
-	n.Options.OnRole()
+	n.Lifecycle.Poke()
 }
 
 // shardChanged is called on the replica manager's turn before it starts a replica and when it
@@ -80,14 +83,14 @@ func (n *Node) briefController(ref *runtime.Ref) {
 	if info := n.metaLeader(); info.IsLocal() {
 		ref.Send(info)
 	}
-	n.tellPeers(ref)
+	n.SendLinks(ref)
 }
 
 // briefMembership sends the current state to a membership actor.
 func (n *Node) briefMembership(ref *runtime.Ref) {
 	n.briefMover(ref)
 	if n.metaLeader().IsLocal() {
-		ref.Send(events.RoleChanged{ShardID: MetaShard, Leads: true, Serves: true})
+		ref.Send(events.RoleChanged{ShardID: core.MetaShard, Leads: true, Serves: true})
 	}
 	if m := n.giveAway.Load(); m != nil {
 		ref.Send(m)
@@ -106,8 +109,8 @@ func (n *Node) briefMover(ref *runtime.Ref) {
 
 // NotifyController sends the controller the set of connected nodes.
 func (n *Node) NotifyController() {
-	if ref := n.Controller.ref.Load(); ref != nil {
-		n.tellPeers(ref)
+	if ref := n.Controller.Ref.Load(); ref != nil {
+		n.SendLinks(ref)
 	}
 }
 
@@ -124,4 +127,23 @@ func (n *Node) TransferLeaders(ctx context.Context) error {
 	n.giveAway.Store(m)
 	n.Membership.Send(m)
 	return n.Work.Await(ctx, done)
+}
+
+// RoomChanged notifies the actors that depend on DiskFull.
+func (n *Node) RoomChanged() {
+	n.Checkpointer.Send(checkpointer.RoomChanged{})
+	n.Replicas.Send(replicas.RoomChanged{})
+}
+
+// starve records whether checkpoints fail for lack of space. It runs on the checkpointer's turn.
+func (n *Node) starve(err error) {
+	if n.Starved.Swap(err != nil) == (err != nil) {
+		return
+	}
+	if err != nil {
+		n.Logger.Warn().Err(err).Msg("disk full; checkpoints are paused and the write-ahead log keeps their data")
+	} else {
+		n.Logger.Info().Msg("disk space available; checkpoints resumed")
+	}
+	n.RoomChanged()
 }

@@ -1,4 +1,4 @@
-package core
+package node
 
 import (
 	"time"
@@ -13,7 +13,6 @@ import (
 	"chronik/actors/shards/retention"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"
-	"chronik/cluster/raft"
 	"chronik/cluster/replica"
 	"chronik/wal/partlog"
 )
@@ -40,23 +39,10 @@ type Options struct {
 	Meta replica.MetaOptions
 	Data func(shard, replica uint64) replica.DataOptions
 
-	Hooks
-}
+	// OnDamage and OnImage are set by [New]. The owner may wrap them before the node starts.
 
-// Hooks call into the node's other components.
-type Hooks struct {
-	// MayBegin reports whether a replica may be started, and blocks until that is known. A fresh
-	// replica has no log yet.
-	MayBegin func(id raft.Stored, fresh bool) (bool, error)
-	// EndsFor reports whether the node exits to rejoin because of err, the error from loading a
-	// replica. That is not a storage failure.
-	EndsFor func(id raft.Stored, err error) bool
-	// Remove stops a replica that was removed from its shard and deletes its data, now or later.
-	Remove func(id raft.Stored)
 	// OnDamage is called for a partition with corrupt files. It must not block.
 	OnDamage func(partition uint64, damage *partlog.CorruptionError)
 	// OnImage is called after a new image is stored. It must not block.
 	OnImage func(before, image *metafsm.Image)
-	// OnRole is called when the local role in a shard changes. It must not block.
-	OnRole func()
 }

@@ -1,7 +1,9 @@
-package core
+package node
 
 import (
 	"encoding/binary"
+
+	"chronik/actors/node/core"
 
 	"chronik/actors/control/controller"
 	"chronik/actors/control/formation"
@@ -14,30 +16,30 @@ import (
 	"chronik/cluster/replica"
 )
 
-// Start starts the metadata replica and the actors that it needs. The node must belong to a
+// StartMetadata starts the metadata replica and the actors that it needs. The node must belong to a
 // cluster.
-func (n *Node) Start() error {
+func (n *Node) StartMetadata() error {
 	opts := n.Options
 	n.Moving = mover.NewShards(mover.Local{Image: n.Image.Load, Shard: n.Shards.Hosted, Await: n.Work.Await})
 	c := opts.Checkpointer
 	c.Shards, c.Shard, c.Compact, c.Fatal, c.Go = n.Shards.IDs, n.Shards.Get, n.Raft.Compact, n.Fatal, n.Jobs("checkpoint")
-	c.Full, c.Starved, c.Reserve, c.Metrics = n.DiskFull, n.starve, &n.Dir.Reserve, checkpointer.NewMetrics(n.Metrics)
+	c.Full, c.Starved, c.Reserve, c.Metrics = n.DiskFull, n.starve, &n.Dir.Reserve, checkpointer.NewMetrics(n.ports.Metrics)
 	// The checkpointer has missed earlier changes of free disk space.
 	roomMayHaveChanged := func(ref *runtime.Ref) { ref.Send(checkpointer.RoomChanged{}) }
 	if err := n.Spawn(&n.Checkpointer, "checkpointer", func() runtime.Actor { return checkpointer.New(c) }, roomMayHaveChanged); err != nil {
 		return err
 	}
 	m := opts.Metadata
-	m.NewProposer = n.newProposer(MetaShard)
+	m.NewProposer = n.newProposer(core.MetaShard)
 	var origin [8]byte
 	n.ports.Random(origin[:])
 	m.Origin, m.Leader = binary.LittleEndian.Uint64(origin[:]), n.metaLeader
 	if err := n.Spawn(&n.Metadata, "metadata", metadata.Producer(m), nil); err != nil {
 		return err
 	}
-	n.client = metadata.NewClient(n.Metadata.ref.Load(), n.Work)
+	n.SetClient(metadata.NewClient(n.Metadata.Ref.Load(), n.Work))
 	k := opts.Controller
-	k.Self, k.Placement, k.Propose, k.Resume = n.Name, opts.Placement, n.client.Go, n.briefController
+	k.Self, k.Placement, k.Propose, k.Resume = n.Name, opts.Placement, n.Client().Go, n.briefController
 	if err := n.Spawn(&n.Controller, "controller", func() runtime.Actor { return controller.New(k) }, n.briefController); err != nil {
 		return err
 	}
@@ -48,7 +50,7 @@ func (n *Node) Start() error {
 // joining non-voter otherwise.
 func (n *Node) startMeta(place *formation.Membership) error {
 	o := n.Options.Meta
-	o.ShardID, o.ReplicaID = MetaShard, place.MetaReplica
+	o.ShardID, o.ReplicaID = core.MetaShard, place.MetaReplica
 	o.FS, o.Dir, o.Log, o.Logger, o.MaxLevel = n.Dir.FS, n.Dir.Replicas(), n.Log, n.Logger, n.MaxLevel
 	o.Staged, o.OnImage, o.CheckpointDue, o.Fatal = n.Raft.Staged, n.imageChanged, n.checkpointDue, n.Fatal
 	o.OnResult = func(origin, id uint64, res metafsm.Result) {
@@ -56,23 +58,23 @@ func (n *Node) startMeta(place *formation.Membership) error {
 	}
 	meta := replica.NewMeta(o)
 	if err := meta.Load(); err != nil {
-		if !n.Options.EndsFor(raft.Stored{ShardID: MetaShard, ReplicaID: place.MetaReplica}, err) {
+		if !n.Lifecycle.RejoinsFor(raft.Stored{ShardID: core.MetaShard, ReplicaID: place.MetaReplica}, err) {
 			n.Fatal(err)
 		}
 		return err
 	}
-	n.Shards.Add(MetaShard, meta)
+	n.Shards.Add(core.MetaShard, meta)
 	founders, joins := make(map[uint64]string), len(place.Founders) == 0
 	for _, f := range place.Founders {
 		founders[f.ReplicaID] = f.Name
 	}
 	return n.Raft.StartShard(raft.ShardConfig{
-		ShardID: MetaShard, ReplicaID: place.MetaReplica, Members: founders,
+		ShardID: core.MetaShard, ReplicaID: place.MetaReplica, Members: founders,
 		Join: joins, NonVoting: joins, Campaign: !joins && place.Founders[0].ReplicaID == place.MetaReplica,
 	}, func() raft.StateMachine { return meta })
 }
 
 // metaLeader returns the metadata leader known to the local replica.
 func (n *Node) metaLeader() raft.LeaderInfo {
-	return n.Raft.Leader(MetaShard, n.MetaReplica())
+	return n.Raft.Leader(core.MetaShard, n.MetaReplica())
 }

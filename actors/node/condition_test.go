@@ -1,13 +1,11 @@
-package core_test
+package node
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/actors/node/core"
 	"chronik/actors/node/core/coretest"
-	"chronik/actors/runtime"
 	"chronik/cluster/gossip"
 )
 
@@ -16,10 +14,10 @@ import (
 func TestStoppingNodesGetNoLeadership(t *testing.T) {
 	t.Parallel()
 	for health, rested := range map[gossip.Health]bool{gossip.HealthReady: true, gossip.HealthStopping: false} {
-		n := core.New(core.Ports{Work: runtime.Goroutines{}}, core.Self{}, new(core.Options))
-		coretest.Second(t, n, gossip.Node{Name: "n1", Health: health})
+		n := New(coretest.Ports(nil), Settings{})
+		coretest.Second(t, n.Node, gossip.Node{Name: "n1", Health: health})
 		n.Ready.Store(rested)
-		require.Equal(t, rested, core.Fitness(n).Recovered(1))
-		require.Equal(t, rested, core.Fitness(n).Recovered(2))
+		require.Equal(t, rested, fitness{n}.Recovered(1))
+		require.Equal(t, rested, fitness{n}.Recovered(2))
 	}
 }

@@ -1,9 +1,10 @@
-package core
+package node
 
 import (
 	"context"
 	"errors"
-	"fmt"
+
+	"chronik/actors/node/core"
 
 	"chronik/actors/control/membership"
 	"chronik/actors/coordinators/host"
@@ -22,15 +23,19 @@ import (
 // Host starts the actors that run the shards and partitions which the metadata assigns to this
 // node.
 func (n *Node) Host() error {
+	n.Monitor.Measure()
+	if err := n.Integrity.Start(); err != nil {
+		return err
+	}
 	opts := n.Options
 	queue := opts.Queue
-	queue.Doubtful, queue.Metrics = n.Clock.Doubtful, commit.NewMetrics(n.Metrics)
+	queue.Doubtful, queue.Metrics = n.Clock.Doubtful, commit.NewMetrics(n.ports.Metrics)
 	if err := n.startCoordinators(); err != nil {
 		return err
 	}
 	ref, err := n.System.Spawn(runtime.Props{Name: "replicas", New: replicas.Producer(replicas.Options{
-		NodeID: n.ID(), System: n.System, Table: &n.Table, Meta: n.Metadata.ref.Load(), Fatal: n.Fatal, Work: awaited{n.Work, n},
-		NewReplica: n.newReplica, Queue: queue, Full: n.lacksRoom,
+		NodeID: n.ID(), System: n.System, Table: &n.Table, Meta: n.Metadata.Ref.Load(), Fatal: n.Fatal, Work: awaited{n.Work, n},
+		NewReplica: n.newReplica, Queue: queue, Full: n.LacksRoom,
 		OnPartition: n.Coordinators.PartitionChanged, OnTopicsDeleted: n.Coordinators.TopicsDeleted,
 		OnRole: n.roleChanged, OnQueue: n.Shards.SetQueue, OnShard: n.shardChanged,
 	})})
@@ -49,7 +54,7 @@ func (n *Node) Host() error {
 		return err
 	}
 	r := opts.Retention
-	r.Settled, r.Metrics = n.Clock.Settled, retention.NewMetrics(n.Metrics)
+	r.Settled, r.Metrics = n.Clock.Settled, retention.NewMetrics(n.ports.Metrics)
 	r.IdleLimit = func(shard uint64, beforeMs, latestMs int64) (int64, bool) {
 		return n.Shards.IdleLimit(shard, beforeMs, latestMs, opts.ProducerBytes)
 	}
@@ -58,13 +63,13 @@ func (n *Node) Host() error {
 		return err
 	}
 	c := opts.Cleaner
-	n.Stalls.Register(n.Metrics)
-	c.Settled, c.Logger, c.Stalls = n.Clock.Settled, n.Logger, &n.Stalls
+	n.stalls.Register(n.ports.Metrics)
+	c.Settled, c.Logger, c.Stalls = n.Clock.Settled, n.Logger, &n.stalls
 	c.Image, c.Table, c.Checkpoint, c.Fatal, c.Go = n.Image.Load, &n.Table, n.checkpointDue, n.Fatal, n.Jobs("cleaner")
 	if err := n.Spawn(nil, "cleaner", func() runtime.Actor { return retention.NewCleaner(c) }, nil); err != nil {
 		return err
 	}
-	n.Replicas.ref.Store(ref)
+	n.Replicas.Ref.Store(ref)
 	if image := n.Image.Load(); image != nil {
 		ref.Send(events.ImageChanged{Image: image})
 	}
@@ -73,7 +78,7 @@ func (n *Node) Host() error {
 
 func (n *Node) startCoordinators() error {
 	return n.Coordinators.Start(&host.Node{
-		ID: n.ID, BootEpoch: n.BootEpoch, System: n.System, Work: n.Work, Metrics: n.Metrics, Living: n.Living, Fatal: n.Fatal,
+		ID: n.ID, BootEpoch: n.BootEpoch, System: n.System, Work: n.Work, Metrics: n.ports.Metrics, Living: n.Living, Fatal: n.Fatal,
 		Latest: n.Clock.Latest, Settled: n.Clock.Settled, Pause: n.Pause, Each: n.Each,
 		Image: n.Image.Load, Confirm: n.Confirm, Propose: n.Propose,
 		Hosted: n.Shards.Hosted, ReadIndex: n.Raft.ReadIndex, LeaderOf: n.LeaderOf, Call: n.Call,
@@ -89,7 +94,7 @@ func (n *Node) newReplica(s *metafsm.Shard, r metafsm.Replica, sink *replicas.Si
 	opts.Staged = n.Raft.Staged
 	data := replica.NewData(opts)
 	start := raft.ShardConfig{ShardID: s.ID, ReplicaID: r.ReplicaID, Members: make(map[uint64]string, len(s.Initial))}
-	for _, m := range InitialMembers(n.Image.Load(), s) {
+	for _, m := range core.InitialMembers(n.Image.Load(), s) {
 		start.Members[m.ReplicaID] = m.Name
 	}
 	if _, initial := start.Members[r.ReplicaID]; !initial {
@@ -98,7 +103,7 @@ func (n *Node) newReplica(s *metafsm.Shard, r metafsm.Replica, sink *replicas.Si
 	start.Campaign = !start.Join && s.Initial[0].ReplicaID == r.ReplicaID
 	id := raft.Stored{ShardID: s.ID, ReplicaID: r.ReplicaID}
 	return replicas.Replica{
-		Data: data, Start: func() error { return n.startReplica(data, &start) }, Stop: func() { n.Options.Remove(id) },
+		Data: data, Start: func() error { return n.startReplica(data, &start) }, Stop: func() { n.Lifecycle.Remove(id) },
 		NewProposer: n.newProposer(s.ID),
 		Leader:      func() raft.LeaderInfo { return n.Raft.Leader(s.ID, r.ReplicaID) },
 	}
@@ -142,7 +147,7 @@ func (n *Node) startReplica(data *replica.Data, start *raft.ShardConfig) error {
 	load := data.Load
 	fresh := start.Join && n.Raft.LastIndex(start.ShardID, start.ReplicaID) == 0
 	id := raft.Stored{ShardID: start.ShardID, ReplicaID: start.ReplicaID}
-	if may, err := n.Options.MayBegin(id, fresh); !may {
+	if may, err := n.Lifecycle.MayBegin(id, fresh); !may {
 		return err
 	}
 	if fresh {
@@ -152,7 +157,7 @@ func (n *Node) startReplica(data *replica.Data, start *raft.ShardConfig) error {
 	if err == nil {
 		err = replica.AwaitSpace(n.Living, &n.Logger, func() error { return n.Raft.StartShard(*start, func() raft.StateMachine { return data }) })
 	}
-	if errors.Is(err, context.Canceled) || err != nil && n.Options.EndsFor(id, err) {
+	if errors.Is(err, context.Canceled) || err != nil && n.Lifecycle.RejoinsFor(id, err) {
 		return nil // the node is stopping
 	}
 	if err == nil {
@@ -165,18 +170,11 @@ func (n *Node) newProposer(shard uint64) func(func(uint64)) commit.Proposer {
 	return func(onLost func(uint64)) commit.Proposer { return n.Raft.NewProposer(shard, onLost) }
 }
 
-// InitialMembers returns the members that a shard's Raft group was bootstrapped with. A replica
-// that starts late needs all of them, because they are the first entries of every replica's log.
-// Without them it would miss later membership changes or form a group of its own. A node that has
-// since been removed therefore gets a unique placeholder name.
-func InitialMembers(image *metafsm.Image, s *metafsm.Shard) []metafsm.Member {
-	out := make([]metafsm.Member, 0, len(s.Initial))
-	for _, r := range s.Initial {
-		m := metafsm.Member{Name: fmt.Sprintf("removed-%d", r.NodeID), ReplicaID: r.ReplicaID}
-		if b := image.Broker(r.NodeID); b != nil {
-			m.Name = b.Name
-		}
-		out = append(out, m)
-	}
-	return out
+// awaited is a [runtime.Work] whose jobs [core.Scheduler.AwaitJobs] waits for.
+type awaited struct {
+	runtime.Work
+	n *Node
 }
+
+// Go implements runtime.Work.
+func (w awaited) Go(name string, job func()) { w.n.Go(name, job) }

@@ -1,11 +1,12 @@
-package core
+package node
 
 import (
 	"slices"
 	"time"
 
+	"chronik/actors/node/core"
+
 	"chronik/actors/control/leaders"
-	"chronik/cluster/gossip"
 )
 
 // Each node publishes its condition, and leadership moves to healthy nodes (see leaders.Condition
@@ -38,10 +39,10 @@ func (n *Node) PublishCondition() {
 // PublishMetaLeader publishes whether this node leads the metadata shard.
 func (n *Node) PublishMetaLeader() {
 	term := uint64(0)
-	if info := n.Raft.Leader(MetaShard, n.MetaReplica()); info.IsLocal() {
+	if info := n.Raft.Leader(core.MetaShard, n.MetaReplica()); info.IsLocal() {
 		term = info.Term
 	}
-	n.Leaders.SetMeta(MetaShard, term)
+	n.Leaders.SetMeta(core.MetaShard, term)
 }
 
 // fitness implements membership.Nodes.
@@ -63,20 +64,6 @@ func (f fitness) DegradedFor(node int32) time.Duration {
 
 // Stops implements membership.Nodes.
 func (f fitness) Stops(node int32) bool { return f.n.IsStopping(node) }
-
-// IsStopping reports whether a node has announced its shutdown. The local node also counts as
-// stopping during startup, so that it takes over no leadership.
-func (n *Node) IsStopping(node int32) bool {
-	if node == n.ID() {
-		return !n.Ready.Load()
-	}
-	other := n.Image.Load().Broker(node)
-	if other == nil {
-		return false
-	}
-	e, _ := n.Peers.View().Find(other.Name)
-	return e.Health == gossip.HealthStopping
-}
 
 // leaderID implements membership.Options.Leader.
 func (n *Node) leaderID(shard uint64) int32 {

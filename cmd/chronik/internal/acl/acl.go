@@ -3,7 +3,6 @@
 package acl
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +37,7 @@ do not authenticate, or * for all of them.`,
   chronik acl remove bob read group:billing`,
 		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,
 	}
-	cmd.AddCommand(newACLAdd(), newACLRemove(), newACLList(), newACLExplain(), newACLPolicy(), newACLRecover())
+	cmd.AddCommand(newAdd(), newRemove(), newList(), newExplain(), newPolicy(), newRecover())
 	return cmd
 }
 
@@ -76,7 +75,7 @@ func (f *aclFlags) aclsOf(a []string) ([]authz.ACL, error) {
 	return all, nil
 }
 
-func newACLAdd() *cobra.Command {
+func newAdd() *cobra.Command {
 	f := aclFlags{}
 	cmd := &cobra.Command{
 		Use: "add USER OPERATION[,...] RESOURCE...", Short: "Allow a user something, or deny it", Args: cli.Args(cobra.MinimumNArgs(3)),
@@ -100,8 +99,8 @@ group, a producer write on its topics, and on transaction:ID if it uses transact
 				return err
 			}
 			return f.WithClient(cmd, func(ctx context.Context, c *kgo.Client) error {
-				added, err := CreateACLs(ctx, c, acls)
-				return errors.Join(err, f.print(cmd, "added", added))
+				added, err := cli.CreateACLs(ctx, c, acls)
+				return errors.Join(err, f.print(cmd, "added", infosOf(added)))
 			})
 		},
 	}
@@ -109,31 +108,6 @@ group, a producer write on its topics, and on transaction:ID if it uses transact
 	cmd.Flags().BoolVar(&f.deny, "deny", false, "deny it, whatever allows it")
 	cmd.Flags().StringVar(&f.host, "host", authz.Wildcard, "only from this IP address, or from a range such as 10.0.0.0/8")
 	return cmd
-}
-
-// CreateACLs adds ACLs and returns those that succeeded, and the first error.
-func CreateACLs(ctx context.Context, c *kgo.Client, acls []authz.ACL) (added []Info, err error) {
-	req := kmsg.NewPtrCreateACLsRequest()
-	for i := range acls {
-		a := &acls[i]
-		one := kmsg.NewCreateACLsRequestCreation()
-		one.ResourceType, one.ResourcePatternType, one.ResourceName = a.Type, a.Pattern, a.Name
-		one.Principal, one.Host, one.Operation, one.PermissionType = a.Principal, a.Host, a.Operation, a.Permission
-		req.Creations = append(req.Creations, one)
-	}
-	resp, err := cli.RetryDial(ctx, func() (*kmsg.CreateACLsResponse, error) { return req.RequestWith(ctx, c) })
-	if err != nil {
-		return nil, cli.KafkaError(err, "")
-	}
-	added = []Info{}
-	for i := range resp.Results {
-		if e := cli.Denied(cli.ACLError(resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage), cli.OnCluster(cli.ToAlter)); e != nil {
-			err = cmp.Or(err, e)
-			continue
-		}
-		added = append(added, infoOf(&acls[i]))
-	}
-	return added, err
 }
 
 // print prints the ACLs that were changed.
@@ -149,7 +123,7 @@ func (f *outputFlags) print(cmd *cobra.Command, done string, all []Info) error {
 	return nil
 }
 
-func newACLRemove() *cobra.Command {
+func newRemove() *cobra.Command {
 	f := aclFlags{}
 	cmd := &cobra.Command{
 		Use: "remove USER [OPERATION[,...] RESOURCE...]", Short: "Remove ACLs", Aliases: []string{"rm"}, Args: cli.Args(func(_ *cobra.Command, a []string) error {
@@ -225,7 +199,7 @@ func (f *aclFlags) remove(cmd *cobra.Command, a []string) error {
 	})
 }
 
-func newACLList() *cobra.Command {
+func newList() *cobra.Command {
 	var f outputFlags
 	var about string
 	cmd := &cobra.Command{
@@ -267,10 +241,7 @@ host.`,
 }
 
 func (f *outputFlags) list(cmd *cobra.Command, acls []*authz.ACL) error {
-	all := []Info{}
-	for _, a := range acls {
-		all = append(all, infoOf(a))
-	}
+	all := infosOf(acls)
 	if f.JSON {
 		return cli.PrintJSON(cmd.OutOrStdout(), all)
 	}

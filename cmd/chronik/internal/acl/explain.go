@@ -25,7 +25,7 @@ type DecisionInfo struct {
 	Rule    *Info  `json:"rule"` // that decides, null if there is none
 }
 
-func newACLExplain() *cobra.Command {
+func newExplain() *cobra.Command {
 	var f outputFlags
 	var host string
 	cmd := &cobra.Command{

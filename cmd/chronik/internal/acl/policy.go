@@ -16,7 +16,7 @@ const policyRoute = "/api/v1/policy"
 const policyJSONHelp = `--json prints an object with enforced, super_users, allow_everyone_if_no_acl_found,
 plaintext_exempt, changeable, overrides and flags.`
 
-func newACLPolicy() *cobra.Command {
+func newPolicy() *cobra.Command {
 	var f cli.AdminFlags
 	cmd := &cobra.Command{
 		Use: "policy", Short: "Show or change the cluster's access policy", Args: cli.NoSubcommand,
@@ -35,11 +35,11 @@ from the overrides of 'chronik acl policy set'. The command uses the admin API.
 		},
 	}
 	f.Add(cmd, "print the policy as JSON")
-	cmd.AddCommand(newACLPolicySet())
+	cmd.AddCommand(newPolicySet())
 	return cmd
 }
 
-func newACLPolicySet() *cobra.Command {
+func newPolicySet() *cobra.Command {
 	var f cli.AdminFlags
 	var change adminapi.PolicyChange
 	var enforce, allow bool

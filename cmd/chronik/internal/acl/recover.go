@@ -9,15 +9,13 @@ import (
 	"chronik/actors/broker"
 	"chronik/cluster/authz"
 	"chronik/cmd/chronik/internal/cli"
-	"chronik/cmd/chronik/internal/user"
 	"chronik/protocol/scram"
 	"chronik/protocol/text"
 	"chronik/wal/vfs"
 )
 
-func newACLRecover() *cobra.Command {
-	var f user.UserFlags
-	var dataDir string
+func newRecover() *cobra.Command {
+	var dataDir, passwordFile string
 	var keepPassword bool
 	cmd := &cobra.Command{
 		Use: "recover USER", Short: "Regain a super user through a stopped node's data directory", Args: cli.OneArg("user name"),
@@ -33,12 +31,12 @@ Below feature level 4 only the password is set; name the user in --super-users a
 			switch {
 			case dataDir == "":
 				return cli.Usagef("--data-dir is required")
-			case keepPassword && f.File != "":
+			case keepPassword && passwordFile != "":
 				return cli.Usagef("--no-password and --password-file exclude each other")
 			}
 			r := &broker.SuperUserRecovery{User: strings.TrimPrefix(a[0], authz.UserType)}
 			if !keepPassword {
-				password, err := f.NewPassword(cmd, r.User)
+				password, err := cli.NewPassword(cmd, passwordFile, r.User)
 				if err != nil {
 					return err
 				}
@@ -55,7 +53,7 @@ Below feature level 4 only the password is set; name the user in --super-users a
 	}
 	fl := cmd.Flags()
 	fl.StringVar(&dataDir, "data-dir", "", "the stopped node's data `directory`")
-	fl.StringVar(&f.File, "password-file", "", "`file` with the new password; - is standard input (default: prompt on the terminal)")
+	fl.StringVar(&passwordFile, "password-file", "", "`file` with the new password; - is standard input (default: prompt on the terminal)")
 	fl.BoolVar(&keepPassword, "no-password", false, "set no password: the user has one, or authenticates with a certificate or token")
 	return cmd
 }

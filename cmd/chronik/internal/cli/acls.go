@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -46,4 +47,28 @@ func DescribeACLs(ctx context.Context, c *kgo.Client, req *kmsg.DescribeACLsRequ
 		}
 	}
 	return new(authz.Rules).With(all, nil).All(), nil
+}
+
+// CreateACLs adds ACLs and returns those that succeeded, and the first error.
+func CreateACLs(ctx context.Context, c *kgo.Client, acls []authz.ACL) (added []*authz.ACL, err error) {
+	req := kmsg.NewPtrCreateACLsRequest()
+	for i := range acls {
+		a := &acls[i]
+		one := kmsg.NewCreateACLsRequestCreation()
+		one.ResourceType, one.ResourcePatternType, one.ResourceName = a.Type, a.Pattern, a.Name
+		one.Principal, one.Host, one.Operation, one.PermissionType = a.Principal, a.Host, a.Operation, a.Permission
+		req.Creations = append(req.Creations, one)
+	}
+	resp, err := RetryDial(ctx, func() (*kmsg.CreateACLsResponse, error) { return req.RequestWith(ctx, c) })
+	if err != nil {
+		return nil, KafkaError(err, "")
+	}
+	for i := range resp.Results {
+		if e := Denied(ACLError(resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage), OnCluster(ToAlter)); e != nil {
+			err = cmp.Or(err, e)
+			continue
+		}
+		added = append(added, &acls[i])
+	}
+	return added, err
 }

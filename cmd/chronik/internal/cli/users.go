@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -39,4 +40,20 @@ func UsersOf(ctx context.Context, a *kadm.Client, names ...string) ([]UserInfo, 
 		infos = append(infos, info)
 	}
 	return infos, nil
+}
+
+// NewPassword reads a new password for a user from a file, or prompts for it twice if file is empty.
+func NewPassword(cmd *cobra.Command, file, user string) (string, error) {
+	if file != "" {
+		return ReadSecret(file, cmd.InOrStdin())
+	}
+	password, err := AskSecret("New password of " + user)
+	if err != nil {
+		return "", Usagef("no password: %w; give it in --password-file", err)
+	}
+	again, err := AskSecret("Repeat the password")
+	if err == nil && again != password {
+		err = errors.New("the two passwords differ")
+	}
+	return password, err
 }

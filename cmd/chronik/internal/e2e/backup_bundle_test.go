@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/cmd/chronik/internal/backup"
+	"chronik/cmd/chronik/internal/backup/engine"
 	"chronik/cmd/chronik/internal/cli"
 )
 
@@ -39,12 +39,12 @@ func TestUsersFromBeforeTheBundleAreRestored(t *testing.T) {
 	require.Zero(t, n.stop(t, syscall.SIGTERM))
 
 	n = startNode(t, dir, nil, append(secured, "--super-users", "User:ops")...)
-	require.Equal(t, 1, into[backup.Restored](t, as("ops", "secret", "restore", early, "--json").ok(t)).Users)
+	require.Equal(t, 1, into[engine.Restored](t, as("ops", "secret", "restore", early, "--json").ok(t)).Users)
 	as("ops", "secret", "backup", late).ok(t)
 
 	n = startNode(t, t.TempDir(), nil, secured...)
 	back := n.chronik(t, "", "restore", late, "--json", "--bootstrap", n.ready["kafka"], "--command-config", filepath.Join(secure, "admin.properties"))
-	require.Equal(t, 2, into[backup.Restored](t, back.ok(t)).Users)
+	require.Equal(t, 2, into[engine.Restored](t, back.ok(t)).Users)
 	as("alice", "new", "topic", "list").ok(t)
 	as("alice", "old", "topic", "list").fails(t, cli.ExitFailure, "wrong")
 }

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -13,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	embedded "chronik"
-	"chronik/cmd/chronik/internal/backup"
 	"chronik/cmd/chronik/internal/backup/archive"
+	"chronik/cmd/chronik/internal/backup/engine"
 	"chronik/cmd/chronik/internal/cli"
 	"chronik/cmd/chronik/internal/consume"
 	"chronik/cmd/chronik/internal/topic"
@@ -77,11 +76,11 @@ func TestRestoreBringsBackWhatBackupCopied(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, a.CommitAllOffsets(ctx, "billing", offsetAt("orders", 1, 4)))
 
-	copied := into[backup.CopySummary](t, run("backup", dir, "--json").ok(t))
+	copied := into[engine.Summary](t, run("backup", dir, "--json").ok(t))
 	require.Equal(t, []int{1, 2, 1, 5}, []int{copied.Topics, copied.Partitions, copied.Groups, int(copied.Records)})
 	run("restore", dir).fails(t, cli.ExitFailure, "topic is there already: orders")
 	run("restore", dir, "--prefix", "dry-", "--dry-run").ok(t)
-	require.Equal(t, backup.Restored{Name: copied.Name, Topics: 1, Partitions: 2, Groups: 1, Records: 5, Bytes: copied.Bytes, Renumbered: 1, Users: 0, Rules: 0}, into[backup.Restored](t, run("restore", dir, "--prefix", "r-", "--json").ok(t)))
+	require.Equal(t, engine.Restored{Name: copied.Name, Topics: 1, Partitions: 2, Groups: 1, Records: 5, Bytes: copied.Bytes, Renumbered: 1, Users: 0, ACLs: 0}, into[engine.Restored](t, run("restore", dir, "--prefix", "r-", "--json").ok(t)))
 
 	want, got := recordsOf(t, run, "orders"), recordsOf(t, run, "r-orders")
 	for i := range want {
@@ -118,14 +117,14 @@ func TestBackupsFollowEachOther(t *testing.T) {
 	}
 	run("topic", "create", "t").ok(t)
 	write("one")
-	first := into[backup.CopySummary](t, run("backup", dir, "--json").ok(t))
+	first := into[engine.Summary](t, run("backup", dir, "--json").ok(t))
 	require.Equal(t, first.Bytes, first.NewBytes)
 	write("two")
 	// What a run leaves that is killed at its end.
-	second := into[backup.CopySummary](t, run("backup", dir, "--json").ok(t))
+	second := into[engine.Summary](t, run("backup", dir, "--json").ok(t))
 	require.Equal(t, second.Bytes, second.NewBytes+first.Bytes)
 	require.NoError(t, os.Rename(filepath.Join(dir, second.Name, "copy.json"), filepath.Join(dir, second.Name, "unfinished.json")))
-	third := into[backup.CopySummary](t, run("backup", dir, "--json").ok(t))
+	third := into[engine.Summary](t, run("backup", dir, "--json").ok(t))
 	require.Equal(t, []int64{0, second.Bytes, 2}, []int64{third.NewBytes, third.Bytes, third.Records})
 
 	run("topic", "delete", "t", "--yes").ok(t)
@@ -133,7 +132,7 @@ func TestBackupsFollowEachOther(t *testing.T) {
 	c.PurgeTopicsFromClient("t")
 	write("another")
 	write("topic")
-	last := into[backup.CopySummary](t, run("backup", dir, "--json").ok(t))
+	last := into[engine.Summary](t, run("backup", dir, "--json").ok(t))
 	require.Equal(t, last.Bytes, last.NewBytes)
 	run("backup", dir, "--check").ok(t)
 	run("restore", dir, "--copy", third.Name, "--prefix", "old-").ok(t)
@@ -143,9 +142,9 @@ func TestBackupsFollowEachOther(t *testing.T) {
 	run("restore", dir, "--topic", "T").fails(t, cli.ExitFailure, `has no topic "T", did you mean "t"?`)
 
 	run("backup", dir, "--keep", "0").fails(t, cli.ExitUsage, "--keep must be at least 1, not 0")
-	removed := into[backup.CopySummary](t, run("backup", dir, "--topic", "t", "--keep", "1", "--json").ok(t)).Removed
+	removed := into[engine.Summary](t, run("backup", dir, "--topic", "t", "--keep", "1", "--json").ok(t)).Removed
 	require.Equal(t, 3, removed)
-	require.Len(t, into[[]backup.CopySummary](t, run("backup", dir, "--list", "--json").ok(t)), 1)
+	require.Len(t, into[[]engine.Summary](t, run("backup", dir, "--list", "--json").ok(t)), 1)
 }
 
 // gappy writes a copy by hand, as of a compacted topic: records at offsets 0, 1, 10 and 11.
@@ -172,7 +171,7 @@ func gappy(t *testing.T, dir string) (file string) {
 	f, _, err := w.Finish()
 	require.NoError(t, err)
 	group := archive.Group{Name: "g", Offsets: []archive.Offset{{Topic: "t", Offset: 5}}}
-	require.NoError(t, store.Finish(name, &archive.Copy{
+	require.NoError(t, store.Finish(name, &archive.Manifest{
 		Topics: []archive.Topic{{Name: "t", Compacted: true, Partitions: []archive.Partition{{End: 12, Files: []archive.File{f}}}}},
 		Groups: []archive.Group{group},
 	}))
@@ -186,21 +185,21 @@ func TestRestoreGoesOn(t *testing.T) {
 	ctx, dir := t.Context(), t.TempDir()
 	c, a, run := ownNode(t)
 	gappy(t, dir)
-	store, names, err := backup.Copies(dir)
-	require.NoError(t, err)
-	from, err := store.Load(names[0])
-	require.NoError(t, err)
+	saved := into[[]engine.Summary](t, run("backup", dir, "--list", "--json"))[0]
 	begin := func(prefix, third string) {
 		t.Helper()
-		r := &backup.Restorer{Partitions: backup.NewPartitions(c, io.Discard), Copy: from, Prefix: prefix, Marker: "chronik-restore-" + names[0]}
-		require.NoError(t, r.Create(ctx, &from.Topics[0]))
+		_, err := a.CreateTopic(ctx, int32(saved.Partitions), -1, map[string]*string{"retention.ms": new("-1")}, prefix+"t")
+		require.NoError(t, err)
+		mark := make(kadm.Offsets)
+		mark.AddOffset(prefix+"t", 0, 0, -1)
+		eventually(t, "the topic is marked", func() bool { return a.CommitAllOffsets(ctx, "chronik-restore-"+saved.Name, mark) == nil })
 		for i, v := range []string{"a", "b", third} {
 			at := []int64{1000, 1001, 1010}[i]
 			require.NoError(t, c.ProduceSync(ctx, &kgo.Record{Topic: prefix + "t", Value: []byte(v), Timestamp: time.UnixMilli(at)}).FirstErr())
 		}
 	}
 	begin("x-", "k")
-	require.Equal(t, 1, into[backup.Restored](t, run("restore", dir, "--prefix", "x-", "--json").ok(t)).Renumbered)
+	require.Equal(t, 1, into[engine.Restored](t, run("restore", dir, "--prefix", "x-", "--json").ok(t)).Renumbered)
 	require.Equal(t, "a\nb\nk\nl\n", run("consume", "x-t", "--from-beginning", "--until-end").ok(t).out)
 	offsets, err := a.FetchOffsets(ctx, "x-g")
 	require.NoError(t, err)

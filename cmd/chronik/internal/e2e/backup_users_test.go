@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"chronik/cmd/chronik/internal/backup"
+	"chronik/cmd/chronik/internal/backup/engine"
 	"chronik/cmd/chronik/internal/cli"
 )
 
@@ -48,18 +48,18 @@ func TestBackupBringsUsersAndRules(t *testing.T) {
 	partly := as("alice", "geheim", "backup", filepath.Join(t.TempDir(), "partly"), "--json").ok(t)
 	require.Contains(t, partly.err, "without users: ")
 	require.Contains(t, partly.err, "without rules: ")
-	require.Zero(t, into[backup.CopySummary](t, partly).Users)
+	require.Zero(t, into[engine.Summary](t, partly).Users)
 
-	copied := into[backup.CopySummary](t, admin("backup", backupDir, "--json").ok(t))
-	require.Equal(t, []int{1, 3, 4}, []int{copied.Topics, copied.Users, copied.Rules})
+	copied := into[engine.Summary](t, admin("backup", backupDir, "--json").ok(t))
+	require.Equal(t, []int{1, 3, 4}, []int{copied.Topics, copied.Users, copied.ACLs})
 	info, err := os.Stat(filepath.Join(backupDir, copied.Name, "copy.json"))
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o600), info.Mode().Perm())
 
 	admin, as = start(mine)
 	admin("user", "create", "alice", "--password-file", writeText(t, "new")).ok(t)
-	back := into[backup.Restored](t, admin("restore", backupDir, "--json").ok(t))
-	require.Equal(t, []int{1, 1, 4}, []int{back.Topics, back.Users, back.Rules})
+	back := into[engine.Restored](t, admin("restore", backupDir, "--json").ok(t))
+	require.Equal(t, []int{1, 1, 4}, []int{back.Topics, back.Users, back.ACLs})
 	require.Equal(t, rules, admin("acl", "list", "--json").ok(t).out)
 	require.Contains(t, as("alice", "new", "topic", "list").ok(t).out, "orders")
 	as("alice", "geheim", "topic", "list").fails(t, cli.ExitFailure, "user or password is wrong")
@@ -69,6 +69,6 @@ func TestBackupBringsUsersAndRules(t *testing.T) {
 	admin, _ = start(bundle())
 	without := admin("restore", backupDir, "--json").ok(t)
 	require.Contains(t, without.err, "the same bundle")
-	back = into[backup.Restored](t, without)
-	require.Equal(t, []int{1, 0, 4}, []int{back.Topics, back.Users, back.Rules})
+	back = into[engine.Restored](t, without)
+	require.Equal(t, []int{1, 0, 4}, []int{back.Topics, back.Users, back.ACLs})
 }

@@ -29,7 +29,7 @@ import (
 
 	"chronik/actors/peers/invite"
 	"chronik/cluster/gossip"
-	"chronik/cmd/chronik/internal/backup"
+	"chronik/cmd/chronik/internal/backup/engine"
 	"chronik/cmd/chronik/internal/cli"
 	"chronik/cmd/chronik/internal/pki"
 )
@@ -177,7 +177,7 @@ func TestRotationUnderLoad(t *testing.T) {
 	}
 	c.rotate(waitMax).ok(t)
 
-	require.Equal(t, 1, into[backup.Restored](t, c.as(c.next, 0, "restore", backupDir, "--json")).Users)
+	require.Equal(t, 1, into[engine.Restored](t, c.as(c.next, 0, "restore", backupDir, "--json")).Users)
 	bob := c.client("bob", "q")
 	eventually(t, "a user of the earlier backup authenticates", func() bool { return bob.Ping(t.Context()) == nil })
 	startNode(t, t.TempDir(), nil, "--secure-token", strings.TrimSpace(c.as(c.next, 0, "secure", "invite").ok(t).out))

@@ -30,20 +30,20 @@ Passwords are hashed by this command. The cluster stores only SCRAM verifiers.`,
   chronik user delete alice`,
 		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,
 	}
-	cmd.AddCommand(newUserCreate(), newUserPasswd(), newUserList(), newUserDelete())
+	cmd.AddCommand(newCreate(), newPasswd(), newList(), newDelete())
 	return cmd
 }
 
-// UserFlags are the flags of commands that set a password.
-type UserFlags struct {
+// passwordFlags are the flags of commands that set a password.
+type passwordFlags struct {
 	cli.ClientFlags
-	File       string
+	file       string
 	mechanisms []string
 	iterations int
 }
 
-func newUserCreate() *cobra.Command {
-	var f UserFlags
+func newCreate() *cobra.Command {
+	var f passwordFlags
 	cmd := &cobra.Command{
 		Use: "create NAME", Short: "Create a user", Args: cli.OneArg("user name"),
 		Long: `Create a user that authenticates with a password. The command prompts for the password
@@ -58,8 +58,8 @@ unless --password-file is given. The file's only line is used unchanged.
 	return cmd
 }
 
-func newUserPasswd() *cobra.Command {
-	var f UserFlags
+func newPasswd() *cobra.Command {
+	var f passwordFlags
 	cmd := &cobra.Command{
 		Use: "passwd NAME", Short: "Change a user's password", Args: cli.OneArg("user name"),
 		Long: `Change a user's password. Open connections stay authenticated; to close them, delete
@@ -73,16 +73,16 @@ the user and create it again.
 	return cmd
 }
 
-func (f *UserFlags) addPassword(cmd *cobra.Command) {
+func (f *passwordFlags) addPassword(cmd *cobra.Command) {
 	f.Add(cmd, "print the user as JSON")
 	fl := cmd.Flags()
-	fl.StringVar(&f.File, "password-file", "", "`file` with the user's password, or - for standard input (default: prompt)")
+	fl.StringVar(&f.file, "password-file", "", "`file` with the user's password, or - for standard input (default: prompt)")
 	fl.StringSliceVar(&f.mechanisms, "mechanism", nil, "SCRAM-SHA-256 or SCRAM-SHA-512 (default: both, or for passwd those that the user has)")
 	fl.IntVar(&f.iterations, "iterations", scram.MinIterations, "PBKDF2 iterations for hashing the password, 4096 to 16384")
 }
 
 // set sets a user's password. exists is whether the user must exist or must not.
-func (f *UserFlags) set(cmd *cobra.Command, user string, exists bool) error {
+func (f *passwordFlags) set(cmd *cobra.Command, user string, exists bool) error {
 	if f.iterations < scram.MinIterations || f.iterations > scram.MaxIterations {
 		return cli.Usagef("--iterations must be between %d and %d", scram.MinIterations, scram.MaxIterations)
 	}
@@ -93,7 +93,7 @@ func (f *UserFlags) set(cmd *cobra.Command, user string, exists bool) error {
 		}
 	}
 	// Prompt before the request timeout starts.
-	password, err := f.NewPassword(cmd, user)
+	password, err := cli.NewPassword(cmd, f.file, user)
 	if err != nil {
 		return err
 	}
@@ -143,21 +143,6 @@ func warnOfOldPassword(cmd *cobra.Command, u *cli.UserInfo, changed []string) {
 	}
 }
 
-func (f *UserFlags) NewPassword(cmd *cobra.Command, user string) (string, error) {
-	if f.File != "" {
-		return cli.ReadSecret(f.File, cmd.InOrStdin())
-	}
-	password, err := cli.AskSecret("New password of " + user)
-	if err != nil {
-		return "", cli.Usagef("no password: %w; give it in --password-file", err)
-	}
-	again, err := cli.AskSecret("Repeat the password")
-	if err == nil && again != password {
-		err = errors.New("the two passwords differ")
-	}
-	return password, err
-}
-
 // mechanismOf returns a mechanism by its name, 0 if there is none.
 func mechanismOf(name string) scram.Mechanism {
 	for _, m := range scram.Mechanisms() {
@@ -192,7 +177,7 @@ func userError(user string, all kadm.AlteredUserSCRAMs, err error) error {
 	return nil
 }
 
-func newUserList() *cobra.Command {
+func newList() *cobra.Command {
 	var f cli.ClientFlags
 	cmd := &cobra.Command{
 		Use: "list", Short: "List users", Aliases: []string{"ls"}, Args: cli.Args(cobra.NoArgs),
@@ -222,13 +207,13 @@ func newUserList() *cobra.Command {
 	return cmd
 }
 
-type userDeleteFlags struct {
+type deleteFlags struct {
 	cli.ClientFlags
 	cli.YesFlag
 }
 
-func newUserDelete() *cobra.Command {
-	var f userDeleteFlags
+func newDelete() *cobra.Command {
+	var f deleteFlags
 	cmd := &cobra.Command{
 		Use: "delete NAME...", Short: "Delete users and close their connections", Aliases: []string{"rm"}, Args: cli.Args(cobra.MinimumNArgs(1)),
 		Long: `Delete users. A Chronik cluster closes their connections within two seconds. The
@@ -243,7 +228,7 @@ command asks for confirmation on a terminal, and requires --yes otherwise.
 	return cmd
 }
 
-func (f *userDeleteFlags) run(cmd *cobra.Command, names []string) error {
+func (f *deleteFlags) run(cmd *cobra.Command, names []string) error {
 	what := strings.Join(names, ", ")
 	if err := f.ConfirmDelete(cmd, what, "users "+what); err != nil {
 		return err

@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	lockFile   = "LOCK"
-	copyFile   = "copy.json"
-	unfinished = "unfinished.json"
-	nameLayout = "2006-01-02T15-04-05Z" // sorts by time
+	lockFile     = "LOCK"
+	manifestFile = "copy.json"
+	unfinished   = "unfinished.json"
+	nameLayout   = "2006-01-02T15-04-05Z" // sorts by time
 )
 
 // Archive is a directory with copies.
@@ -61,7 +61,7 @@ func (a *Archive) Close() error {
 }
 
 // Names returns the names of all whole copies, oldest first.
-func (a *Archive) Names() ([]string, error) { return a.with(copyFile) }
+func (a *Archive) Names() ([]string, error) { return a.with(manifestFile) }
 
 // with returns the directories of copies that have a file.
 func (a *Archive) with(file string) (names []string, err error) {
@@ -85,9 +85,9 @@ func (a *Archive) with(file string) (names []string, err error) {
 }
 
 // Load returns a whole copy by its name.
-func (a *Archive) Load(name string) (*Copy, error) { return a.load(name, copyFile) }
+func (a *Archive) Load(name string) (*Manifest, error) { return a.load(name, manifestFile) }
 
-func (a *Archive) load(name, file string) (*Copy, error) {
+func (a *Archive) load(name, file string) (*Manifest, error) {
 	path := filepath.Join(a.dir, name, file)
 	text, err := a.readAll(path)
 	if err != nil {
@@ -113,12 +113,12 @@ func (a *Archive) readAll(path string) ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(f, 0, size))
 }
 
-// Former returns what the next copy can go on from: the latest one, whole or not; nil if there is
+// Latest returns what the next copy can go on from: the latest one, whole or not; nil if there is
 // none. Copies that are damaged do not count.
-func (a *Archive) Former() (*Copy, error) {
-	var last *Copy
+func (a *Archive) Latest() (*Manifest, error) {
+	var last *Manifest
 	var lastName string
-	for _, file := range []string{copyFile, unfinished} {
+	for _, file := range []string{manifestFile, unfinished} {
 		names, err := a.with(file)
 		if err != nil {
 			return nil, err
@@ -151,13 +151,13 @@ func (a *Archive) Begin(now time.Time) (string, error) {
 	return name, vfs.MkdirAllDurable(a.fs, filepath.Join(a.dir, name))
 }
 
-// Note keeps what an unfinished copy has, so that the next one can go on from it.
-func (a *Archive) Note(name string, c *Copy) error { return a.save(name, unfinished, c) }
+// Checkpoint keeps what an unfinished copy has, so that the next one can go on from it.
+func (a *Archive) Checkpoint(name string, c *Manifest) error { return a.save(name, unfinished, c) }
 
 // Finish makes the copy a whole one. When it returns, everything in it is durable.
-func (a *Archive) Finish(name string, c *Copy) error { return a.save(name, copyFile, c) }
+func (a *Archive) Finish(name string, c *Manifest) error { return a.save(name, manifestFile, c) }
 
-func (a *Archive) save(name, file string, c *Copy) error {
+func (a *Archive) save(name, file string, c *Manifest) error {
 	c.Format = c.version()
 	if err := c.check(); err != nil {
 		return err
@@ -180,7 +180,7 @@ func (a *Archive) Trim(keep int) (gone int, err error) {
 	if keep > 0 && len(names) > keep {
 		for _, name := range names[:len(names)-keep] {
 			dir := filepath.Join(a.dir, name)
-			if err := a.fs.Remove(filepath.Join(dir, copyFile)); err != nil {
+			if err := a.fs.Remove(filepath.Join(dir, manifestFile)); err != nil {
 				return gone, err
 			}
 			if err := a.fs.SyncDir(dir); err != nil {
@@ -196,7 +196,7 @@ func (a *Archive) Trim(keep int) (gone int, err error) {
 		if err != nil {
 			return gone, err
 		}
-		needed[filepath.Join(a.dir, name, copyFile)] = true
+		needed[filepath.Join(a.dir, name, manifestFile)] = true
 		for f := range c.Files() {
 			needed[filepath.Join(a.dir, f.Path)] = true
 		}

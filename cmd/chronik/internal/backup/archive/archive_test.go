@@ -29,7 +29,7 @@ func made(t testing.TB, base int64, letters string) batch.Batch {
 	return built
 }
 
-func letters(t testing.TB, a *Archive, c *Copy) string {
+func letters(t testing.TB, a *Archive, c *Manifest) string {
 	t.Helper()
 	var s strings.Builder
 	for file := range c.Files() {
@@ -58,9 +58,9 @@ func days(t *testing.T, fsys vfs.FS, first int) (whole, underWay string) {
 				return err
 			}
 			defer a.Close()
-			c := &Copy{Began: time.Unix(int64(day)*86400, 0).UTC()}
+			c := &Manifest{Began: time.Unix(int64(day)*86400, 0).UTC()}
 			p := Partition{End: int64(len(next))}
-			former, err := a.Former()
+			former, err := a.Latest()
 			if err != nil {
 				return err
 			}
@@ -91,7 +91,7 @@ func days(t *testing.T, fsys vfs.FS, first int) (whole, underWay string) {
 				}
 				p.Files = append(p.Files, f)
 				c.Topics = []Topic{{Name: "t", Partitions: []Partition{p}}}
-				if err := a.Note(name, c); err != nil {
+				if err := a.Checkpoint(name, c); err != nil {
 					return err
 				}
 			}
@@ -142,7 +142,7 @@ func TestCrashAtEveryOperation(t *testing.T) {
 					}
 				}
 				days(t, mem, 3)
-				last, err := a.Former()
+				last, err := a.Latest()
 				require.NoError(t, err, at)
 				require.Equal(t, "the quick brown ", letters(t, a, last), at)
 				if !fault.Crashed() {
@@ -196,7 +196,7 @@ func TestDamageIsFound(t *testing.T) {
 		flip(file.Path, at)
 	}
 	require.NoError(t, a.Verify(file))
-	list := filepath.Join(names[1], copyFile)
+	list := filepath.Join(names[1], manifestFile)
 	info, err := mem.Stat(filepath.Join(testDir, list))
 	require.NoError(t, err)
 	for at := range info.Size {
@@ -222,7 +222,7 @@ func TestForeignDirectoriesAreRefused(t *testing.T) {
 
 // FuzzDecode: no text makes a reader leave the archive or read backwards.
 func FuzzDecode(f *testing.F) {
-	c := &Copy{Format: format, Topics: []Topic{{Name: "t", Partitions: []Partition{{Start: 1, End: 9, Files: []File{{Path: "a/b", From: 1, To: 9, Bytes: 70}}}}}}}
+	c := &Manifest{Format: format, Topics: []Topic{{Name: "t", Partitions: []Partition{{Start: 1, End: 9, Files: []File{{Path: "a/b", From: 1, To: 9, Bytes: 70}}}}}}}
 	text, err := encode(c)
 	require.NoError(f, err)
 	f.Add(text, false)

@@ -120,8 +120,8 @@ func (a *Archive) Has(files []File) bool {
 	return true
 }
 
-// Ends tells if a file ends with a batch, apart from what each broker says differently about it.
-func (a *Archive) Ends(file File, b batch.Batch) (bool, error) {
+// EndsWith tells if a file ends with a batch, apart from what each broker says differently about it.
+func (a *Archive) EndsWith(file File, b batch.Batch) (bool, error) {
 	const same = 16 // what comes after base offset, length and leader epoch
 	f, err := a.fs.Open(filepath.Join(a.dir, file.Path))
 	if err != nil {
@@ -175,7 +175,7 @@ func read(f io.ReaderAt, size int64, visit func(batch.Batch) error) error {
 		}
 		b, _, err := batch.Next(buf)
 		if err == nil && !b.VerifyCRC() {
-			err = errDamaged
+			err = errChecksum
 		}
 		if err != nil {
 			return fmt.Errorf("damaged at byte %d: %w", at, err)

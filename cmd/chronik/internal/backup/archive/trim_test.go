@@ -18,7 +18,7 @@ func TestTrimKeepsAsManyAsAsked(t *testing.T) {
 		began := time.Unix(day*86400, 0).UTC()
 		name, err := a.Begin(began)
 		require.NoError(t, err)
-		require.NoError(t, a.Finish(name, &Copy{Began: began}))
+		require.NoError(t, a.Finish(name, &Manifest{Began: began}))
 	}
 	for keep := 5; keep > 0; keep-- {
 		_, err := a.Trim(keep)

@@ -1,4 +1,4 @@
-package backup
+package engine
 
 import (
 	"io"
@@ -33,10 +33,10 @@ func TestRestoreWaitsForTheCoordinatorToKnowANewTopic(t *testing.T) {
 	require.NoError(t, err)
 	defer client.Close()
 
-	r := &Restorer{Partitions: NewPartitions(client, io.Discard), Marker: "marker"}
+	r := &restorer{cluster: newCluster(client, io.Discard), marker: "marker"}
 	topic := archive.Topic{Name: "orders", Partitions: make([]archive.Partition, 1)}
-	require.NoError(t, r.Create(t.Context(), &topic))
-	r.own, err = r.admin.FetchOffsets(t.Context(), r.Marker)
+	require.NoError(t, r.createTopic(t.Context(), &topic))
+	r.own, err = r.admin.FetchOffsets(t.Context(), r.marker)
 	require.NoError(t, err)
-	require.True(t, r.made(topic))
+	require.True(t, r.created(topic))
 }

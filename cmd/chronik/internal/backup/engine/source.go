@@ -1,4 +1,4 @@
-package backup
+package engine
 
 import (
 	"context"
@@ -22,8 +22,8 @@ const (
 )
 
 // serves reports whether the cluster has an API. The first release lacks some that a backup uses.
-func (p *Partitions) serves(ctx context.Context, key kmsg.Key) (served bool, err error) {
-	err = persist(ctx, func() error {
+func (p *cluster) serves(ctx context.Context, key kmsg.Key) (served bool, err error) {
+	err = retry(ctx, func() error {
 		versions, err := cli.APIVersions(ctx, p.client)
 		served = err == nil && slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key.Int16() })
 		return err
@@ -32,7 +32,7 @@ func (p *Partitions) serves(ctx context.Context, key kmsg.Key) (served bool, err
 }
 
 // listOffsets returns an offset of each partition with one request per leader.
-func (p *Partitions) listOffsets(ctx context.Context, keys []cli.PartitionKey, timestamp int64, isolation int8) (offsetMap, error) {
+func (p *cluster) listOffsets(ctx context.Context, keys []cli.PartitionKey, timestamp int64, isolation int8) (offsetMap, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.IsolationLevel = isolation
 	for _, key := range keys {
@@ -68,7 +68,7 @@ func (c *copier) offsetsOfAll(ctx context.Context, timestamp int64, isolation in
 	for i, j := range c.jobs {
 		keys[i] = j.key
 	}
-	err = persist(ctx, func() error {
+	err = retry(ctx, func() error {
 		if offsets, err = c.listOffsets(ctx, keys, timestamp, isolation); errors.Is(err, kerr.UnknownTopicOrPartition) {
 			return &restartError{err}
 		}
@@ -87,7 +87,7 @@ func (c *copier) listTxns(ctx context.Context) (map[int64]string, error) {
 	if err != nil || !served {
 		return ids, err
 	}
-	err = persist(ctx, func() error {
+	err = retry(ctx, func() error {
 		req := kmsg.NewPtrListTransactionsRequest()
 		resp, err := req.RequestWith(ctx, c.client)
 		if err != nil || resp.ErrorCode == kerr.ClusterAuthorizationFailed.Code { // Feature level 1 has no transactions.
@@ -112,7 +112,7 @@ func (c *copier) describeTxns(ctx context.Context, ids []string) (map[string]txn
 	relevant := func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
 		return t.Topic == "__consumer_offsets" || isSelected(c.only, t.Topic)
 	}
-	return all, persist(ctx, func() error {
+	return all, retry(ctx, func() error {
 		clear(all)
 		req := kmsg.NewPtrDescribeTransactionsRequest()
 		req.TransactionalIDs = ids
@@ -137,7 +137,7 @@ func (c *copier) describeTxns(ctx context.Context, ids []string) (map[string]txn
 }
 
 func (c *copier) checkCoordinators(ctx context.Context) error {
-	return persist(ctx, func() error {
+	return retry(ctx, func() error {
 		meta, err := c.metadata(ctx, "__transaction_state")
 		if err != nil {
 			return err
@@ -171,7 +171,7 @@ func (c *copier) openTxns(ctx context.Context) (open []unmarkedTxn, err error) {
 	if len(req.Topics) == 0 {
 		return nil, nil
 	}
-	err = persist(ctx, func() error {
+	err = retry(ctx, func() error {
 		resp, err := req.RequestWith(ctx, c.client)
 		if err == nil {
 			open, err = openTxnsOf(resp)

@@ -1,4 +1,4 @@
-package backup
+package engine
 
 import (
 	"context"
@@ -22,28 +22,28 @@ import (
 const (
 	// copyWorkers is how many partitions are copied at the same time.
 	copyWorkers = 8
-	// copyPatience is how long a partition may give no answer that helps before a copy ends.
-	copyPatience = 2 * time.Minute
-	// copyReport is the time between two lines on how far a copy is.
-	copyReport = 5 * time.Second
+	// retryTimeout is how long a partition may give no answer that helps before a copy ends.
+	retryTimeout = 2 * time.Minute
+	// progressInterval is the time between two lines on how far a copy is.
+	progressInterval = 5 * time.Second
 )
 
-// Partitions asks the leaders of partitions, whoever they are at the moment.
-type Partitions struct {
+// cluster asks the leaders of partitions, whoever they are at the moment.
+type cluster struct {
 	client *kgo.Client
 	admin  *kadm.Client
-	notes  io.Writer // for people
+	out    io.Writer // for people
 
 	mu     sync.Mutex
 	topics map[string]kadm.TopicDetail
 }
 
-func NewPartitions(c *kgo.Client, notes io.Writer) *Partitions {
-	return &Partitions{client: c, admin: kadm.NewClient(c), notes: notes, topics: make(map[string]kadm.TopicDetail)}
+func newCluster(c *kgo.Client, out io.Writer) *cluster {
+	return &cluster{client: c, admin: kadm.NewClient(c), out: out, topics: make(map[string]kadm.TopicDetail)}
 }
 
-// ask sends the leader of a partition a request, which is made for the topic's id.
-func (p *Partitions) ask(ctx context.Context, topic string, partition int32, request func(id [16]byte) kmsg.Request) (kmsg.Response, error) {
+// request sends the leader of a partition a request, which is made for the topic's id.
+func (p *cluster) request(ctx context.Context, topic string, partition int32, build func(id [16]byte) kmsg.Request) (kmsg.Response, error) {
 	p.mu.Lock()
 	t, ok := p.topics[topic]
 	p.mu.Unlock()
@@ -63,16 +63,16 @@ func (p *Partitions) ask(ctx context.Context, topic string, partition int32, req
 	if d.Err != nil {
 		return nil, d.Err
 	}
-	return p.client.Broker(int(d.Leader)).Request(ctx, request(t.ID))
+	return p.client.Broker(int(d.Leader)).Request(ctx, build(t.ID))
 }
 
-// finalError marks an error that [persist] does not retry.
+// finalError marks an error that [retry] does not retry.
 type finalError struct{ error }
 
 func (e finalError) Unwrap() error { return e.error }
 
-// persist retries temporary failures, such as during an election, for up to copyPatience.
-func persist(ctx context.Context, try func() error) error {
+// retry retries temporary failures, such as during an election, for up to retryTimeout.
+func retry(ctx context.Context, try func() error) error {
 	for began := time.Now(); ; {
 		err := try()
 		if err == nil || ctx.Err() != nil {
@@ -81,7 +81,7 @@ func persist(ctx context.Context, try func() error) error {
 		_, final := errors.AsType[finalError](err)
 		_, restart := errors.AsType[*restartError](err)
 		code, coded := errors.AsType[*kerr.Error](err)
-		if final || restart || coded && !code.Retriable || time.Since(began) > copyPatience {
+		if final || restart || coded && !code.Retriable || time.Since(began) > retryTimeout {
 			return err
 		}
 		if err := runtime.Sleep(ctx, cli.RetryPause); err != nil {
@@ -90,9 +90,9 @@ func persist(ctx context.Context, try func() error) error {
 	}
 }
 
-// persist is [persist] for a request to the leader of a partition, which it looks up after each failure.
-func (p *Partitions) persist(ctx context.Context, topic string, partition int32, try func(context.Context) error) error {
-	err := persist(ctx, func() error {
+// retry is [retry] for a request to the leader of a partition, which it looks up after each failure.
+func (p *cluster) retry(ctx context.Context, topic string, partition int32, try func(context.Context) error) error {
+	err := retry(ctx, func() error {
 		err := try(ctx)
 		if err != nil {
 			p.mu.Lock()
@@ -112,7 +112,7 @@ func partitionError(key cli.PartitionKey, err error) error {
 }
 
 // metadata returns the current metadata of topics, or of all topics. It bypasses the client's cache.
-func (p *Partitions) metadata(ctx context.Context, topics ...string) (*kmsg.MetadataResponse, error) {
+func (p *cluster) metadata(ctx context.Context, topics ...string) (*kmsg.MetadataResponse, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(topics))) {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
@@ -121,7 +121,7 @@ func (p *Partitions) metadata(ctx context.Context, topics ...string) (*kmsg.Meta
 }
 
 // isDeleted reports whether the cluster confirms that it has no topic with a name and an ID.
-func (p *Partitions) isDeleted(ctx context.Context, name, id string) bool {
+func (p *cluster) isDeleted(ctx context.Context, name, id string) bool {
 	meta, err := p.metadata(ctx, name)
 	if err != nil || len(meta.Topics) != 1 {
 		return false
@@ -132,16 +132,16 @@ func (p *Partitions) isDeleted(ctx context.Context, name, id string) bool {
 
 // fetcher returns a function that fetches from the leader of a partition. With an id it reads only
 // the topic of that ID.
-func (p *Partitions) fetcher(key cli.PartitionKey, id string, compacted bool) fetchFunc {
+func (p *cluster) fetcher(key cli.PartitionKey, id string, compacted bool) fetchFunc {
 	return func(ctx context.Context, offset int64, maxBytes int32, isolation int8) (got kmsg.FetchResponseTopicPartition, err error) {
-		err = p.persist(ctx, key.Topic, key.Partition, func(ctx context.Context) error {
+		err = p.retry(ctx, key.Topic, key.Partition, func(ctx context.Context) error {
 			replaced := false
-			answer, err := p.ask(ctx, key.Topic, key.Partition, func(current [16]byte) kmsg.Request {
+			resp, err := p.request(ctx, key.Topic, key.Partition, func(current [16]byte) kmsg.Request {
 				replaced = id != "" && cli.TopicID(current) != id
 				return fetchRequest(key, current, offset, maxBytes, isolation)
 			})
 			if err == nil {
-				got, err = fetchedPartition(answer.(*kmsg.FetchResponse))
+				got, err = fetchedPartition(resp.(*kmsg.FetchResponse))
 			}
 			switch {
 			case replaced || err != nil && id != "" && p.isDeleted(ctx, key.Topic, id):
@@ -152,7 +152,7 @@ func (p *Partitions) fetcher(key cli.PartitionKey, id string, compacted bool) fe
 					return lerr
 				}
 			case err == nil && len(got.RecordBatches) == 0 && (!compacted || readLimit(&got, isolation) <= offset):
-				return errNoAnswer
+				return errNoRecords
 			}
 			return err
 		})
@@ -176,7 +176,7 @@ func fetchedPartition(r *kmsg.FetchResponse) (got kmsg.FetchResponseTopicPartiti
 		return got, err
 	}
 	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		return got, errNoAnswer
+		return got, errNoRecords
 	}
 	got = r.Topics[0].Partitions[0]
 	return got, kerr.ErrorForCode(got.ErrorCode)
@@ -190,7 +190,7 @@ func readLimit(got *kmsg.FetchResponseTopicPartition, isolation int8) int64 {
 	return got.HighWatermark
 }
 
-var errNoAnswer = errors.New("the broker's response has no records")
+var errNoRecords = errors.New("the broker's response has no records")
 
 // eachOf does jobs side by side, and ends all with the first that fails.
 func eachOf[T any](ctx context.Context, jobs []T, do func(context.Context, T) error) error {
@@ -218,18 +218,18 @@ func eachOf[T any](ctx context.Context, jobs []T, do func(context.Context, T) er
 	return context.Cause(ctx)
 }
 
-// copied tells people from time to time how far a copy is.
-type copied struct {
+// progress tells people from time to time how far a copy is.
+type progress struct {
 	offsets, bytes atomic.Int64
 	all            int64 // offsets
 }
 
 // report prints lines until it is ended.
-func (c *copied) report(out io.Writer) (end func()) {
+func (c *progress) report(out io.Writer) (end func()) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		tick := time.NewTicker(copyReport)
+		tick := time.NewTicker(progressInterval)
 		defer tick.Stop()
 		for last := int64(0); ; {
 			select {
@@ -239,7 +239,7 @@ func (c *copied) report(out io.Writer) (end func()) {
 			}
 			n, bytes := c.offsets.Load(), c.bytes.Load()
 			fmt.Fprintf(out, "%d %% of %s, %s, %s a second\n", min(n*100/max(c.all, 1), 100), cli.Count(c.all, "record"), cli.BytesText(bytes),
-				cli.BytesText((bytes-last)/int64(copyReport/time.Second)))
+				cli.BytesText((bytes-last)/int64(progressInterval/time.Second)))
 			last = bytes
 		}
 	})

@@ -1,4 +1,4 @@
-package backup
+package engine
 
 import (
 	"context"
@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// quietPatience bounds the search for a moment at which a producer is not committing.
-	quietPatience = 5 * time.Second
-	// unlistedPatience bounds the wait for an open transaction that no coordinator lists.
-	unlistedPatience = 10 * time.Second
+	// quietTimeout bounds the search for a moment at which a producer is not committing.
+	quietTimeout = 5 * time.Second
+	// unlistedTimeout bounds the wait for an open transaction that no coordinator lists.
+	unlistedTimeout = 10 * time.Second
 )
 
 // offsetMap holds an offset for each partition.
@@ -88,17 +88,17 @@ type cutSource interface {
 // cutter finds the cut of a backup.
 type cutter struct {
 	source cutSource
-	notes  io.Writer
+	out    io.Writer
 	known  map[int64]string // transactional IDs of all listings, by producer ID
 
 	quiet, unlisted, markers time.Duration // limits of the three waits
 	poll                     time.Duration
 }
 
-func newCutter(source cutSource, notes io.Writer) *cutter {
+func newCutter(source cutSource, out io.Writer) *cutter {
 	return &cutter{
-		source: source, notes: notes, known: make(map[int64]string),
-		quiet: quietPatience, unlisted: unlistedPatience, markers: copyPatience, poll: cli.RetryPause,
+		source: source, out: out, known: make(map[int64]string),
+		quiet: quietTimeout, unlisted: unlistedTimeout, markers: retryTimeout, poll: cli.RetryPause,
 	}
 }
 
@@ -201,7 +201,7 @@ func (c *cutter) find(ctx context.Context) (*cut, error) {
 	}
 	for _, producer := range open {
 		if c.known[producer] == "" {
-			fmt.Fprintf(c.notes, "warning: no coordinator lists the transactions of producer %d, so one that it was committing may be incomplete "+
+			fmt.Fprintf(c.out, "warning: no coordinator lists the transactions of producer %d, so one that it was committing may be incomplete "+
 				"in this backup; grant Describe on its transactional ID, or end a hanging transaction with 'chronik txn abort'\n", producer)
 		}
 	}
@@ -241,7 +241,7 @@ func (c *cutter) limit(ctx context.Context, found *cut, pending map[string]txnSt
 				found.producers[before.producer] = producerLimit{epoch: before.epoch, ends: ends}
 			case !after.sameStep(before) && time.Since(began) > c.quiet:
 				found.producers[before.producer] = producerLimit{epoch: math.MaxInt16}
-				text.Fprintf(c.notes, "warning: transactional ID %q committed without a pause for %v, so its last transactions may be incomplete in this backup; "+
+				text.Fprintf(c.out, "warning: transactional ID %q committed without a pause for %v, so its last transactions may be incomplete in this backup; "+
 					"run the backup closer to the cluster, or use a client with KIP-890\n", id, c.quiet)
 			default:
 				pending[id], stalled = after, stalled && after == before

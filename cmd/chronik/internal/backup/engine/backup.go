@@ -1,21 +1,67 @@
-package backup
+package engine
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/runtime"
 	"chronik/cmd/chronik/internal/backup/archive"
 	"chronik/cmd/chronik/internal/cli"
+	"chronik/wal/vfs"
 )
+
+// BackupOptions configure [Backup].
+type BackupOptions struct {
+	Topics   []string  // empty: all topics, with users and ACLs
+	Keep     int       // number of backups to keep in the directory; 0 keeps all
+	Progress io.Writer // receives progress lines and warnings
+}
+
+// Backup adds a backup of a cluster to a directory.
+func Backup(ctx context.Context, client *kgo.Client, dir string, o BackupOptions) (s Summary, err error) {
+	store, err := archive.OpenToWrite(vfs.OS(), dir)
+	if err != nil {
+		return s, err
+	}
+	defer store.Close() //nolint:errcheck // it only lets others write
+	c := &copier{cluster: newCluster(client, o.Progress), store: store, only: o.Topics}
+	if err := c.run(ctx); err != nil {
+		if vfs.IsFull(err) {
+			return s, fmt.Errorf("the disk of %s is full: %w; earlier copies are as they were, and the next run goes on from here", dir, err)
+		}
+		return s, err
+	}
+	removed, err := store.Trim(o.Keep)
+	if err != nil {
+		return s, fmt.Errorf("the copy is whole, but what is not needed any more could not be removed: %w", err)
+	}
+	s = summaryOf(c.name, c.manifest)
+	s.Removed = removed
+	for file := range c.manifest.Files() {
+		if strings.HasPrefix(file.Path, c.name) {
+			s.NewBytes += file.Bytes
+		}
+	}
+	return s, nil
+}
+
+// checkpointInterval is the time between two out of how far an unfinished copy is.
+const checkpointInterval = 5 * time.Second
+
+// isSelected tells if a list names something; an empty one names all.
+func isSelected(list []string, name string) bool {
+	return len(list) == 0 || slices.Contains(list, name)
+}
 
 // restartError makes a backup list the topics again and find a new cut. What was copied is kept.
 type restartError struct{ cause error }
@@ -29,33 +75,33 @@ func (e *restartError) Unwrap() error { return e.cause }
 // reads the group offsets, finds a [cut], and copies the remainder. In this order the cut includes all
 // output of the input that groups have consumed, and compaction has little time to pass the cut.
 type copier struct {
-	*Partitions
+	*cluster
 	store *archive.Archive
 	only  []string // topics; all if empty
 
-	name   string // of the backup
-	former *archive.Copy
-	jobs   []*job // one for each partition, in the order of copy.Topics
+	name     string // of the backup
+	previous *archive.Manifest
+	jobs     []*job // one for each partition, in the order of manifest.Topics
 
-	mu   sync.Mutex
-	copy *archive.Copy // guarded by mu while partitions are copied
-	last time.Time     // when the unfinished manifest was saved
+	mu       sync.Mutex
+	manifest *archive.Manifest // guarded by mu while partitions are copied
+	last     time.Time         // when the unfinished manifest was saved
 }
 
 func (c *copier) run(ctx context.Context) (err error) {
-	if c.former, err = c.store.Former(); err != nil {
+	if c.previous, err = c.store.Latest(); err != nil {
 		return err
 	}
-	c.copy = &archive.Copy{Began: time.Now().UTC().Truncate(time.Second)}
+	c.manifest = &archive.Manifest{Began: time.Now().UTC().Truncate(time.Second)}
 	if err := c.findTopics(ctx); err != nil {
 		return err
 	}
 	if len(c.only) == 0 {
-		if err := c.secure(ctx); err != nil {
+		if err := c.copyAccess(ctx); err != nil {
 			return err
 		}
 	}
-	if c.name, err = c.store.Begin(c.copy.Began); err != nil {
+	if c.name, err = c.store.Begin(c.manifest.Began); err != nil {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
@@ -71,22 +117,22 @@ func (c *copier) run(ctx context.Context) (err error) {
 		}
 	}
 	if err != nil {
-		return errors.Join(err, c.store.Note(c.name, c.copy))
+		return errors.Join(err, c.store.Checkpoint(c.name, c.manifest))
 	}
-	c.copy.Ended = time.Now().UTC().Truncate(time.Second)
-	return c.store.Finish(c.name, c.copy)
+	c.manifest.Ended = time.Now().UTC().Truncate(time.Second)
+	return c.store.Finish(c.name, c.manifest)
 }
 
 func (c *copier) attempt(ctx context.Context) error {
 	if err := c.copyStable(ctx); err != nil {
 		return err
 	}
-	cutter := newCutter(c, c.notes)
+	cutter := newCutter(c, c.out)
 	if err := cutter.awaitCommits(ctx); err != nil { // Their group offsets are pending until then.
 		return err
 	}
 	var groups []archive.Group
-	if err := persist(ctx, func() (err error) { groups, err = c.groups(ctx); return err }); err != nil {
+	if err := retry(ctx, func() (err error) { groups, err = c.groups(ctx); return err }); err != nil {
 		return err
 	}
 	if err := c.findTopics(ctx); err != nil { // Transactions may have written to new partitions.
@@ -109,13 +155,13 @@ func (c *copier) attempt(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, t := range c.copy.Topics {
+	for _, t := range c.manifest.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
 			p.End = max(p.End, found.ends[cli.PartitionKey{Topic: t.Name, Partition: int32(i)}])
 		}
 	}
-	c.copy.Groups = c.within(groups)
+	c.manifest.Groups = c.within(groups)
 	return nil
 }
 
@@ -137,18 +183,18 @@ func (c *copier) copyStable(ctx context.Context) error {
 
 // each runs do for all jobs, those of compacted topics first, and reports the progress towards ends.
 func (c *copier) each(ctx context.Context, ends offsetMap, do func(context.Context, *job) error) error {
-	var progress copied
+	var done progress
 	var compacted, others []*job
 	for _, j := range c.jobs {
-		j.backup, j.progress = c.name, &progress
-		progress.all += max(0, ends[j.key]-j.next)
+		j.backup, j.progress = c.name, &done
+		done.all += max(0, ends[j.key]-j.next)
 		if j.compacted {
 			compacted = append(compacted, j)
 		} else {
 			others = append(others, j)
 		}
 	}
-	defer progress.report(c.notes)()
+	defer done.report(c.out)()
 	return eachOf(ctx, append(compacted, others...), do)
 }
 
@@ -157,9 +203,9 @@ func (c *copier) publish(j *job, p *archive.Partition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	*p = j.manifest()
-	if time.Since(c.last) > notePause {
+	if time.Since(c.last) > checkpointInterval {
 		c.last = time.Now()
-		c.store.Note(c.name, c.copy) //nolint:errcheck // It only saves time after a crash, and the next file finds a failing disk.
+		c.store.Checkpoint(c.name, c.manifest) //nolint:errcheck // It only saves time after a crash, and the next file finds a failing disk.
 	}
 }
 
@@ -195,8 +241,8 @@ func (c *copier) groups(ctx context.Context) ([]archive.Group, error) {
 // within limits the offsets of groups to the topics and the end offsets of the backup.
 func (c *copier) within(groups []archive.Group) []archive.Group {
 	topics := make(map[string]*archive.Topic)
-	for i := range c.copy.Topics {
-		topics[c.copy.Topics[i].Name] = &c.copy.Topics[i]
+	for i := range c.manifest.Topics {
+		topics[c.manifest.Topics[i].Name] = &c.manifest.Topics[i]
 	}
 	kept := []archive.Group{}
 	for _, g := range groups {
@@ -218,7 +264,7 @@ func (c *copier) within(groups []archive.Group) []archive.Group {
 // that had one keep it.
 func (c *copier) findTopics(ctx context.Context) error {
 	var topics []archive.Topic
-	if err := persist(ctx, func() (err error) { topics, err = c.describeTopics(ctx); return err }); err != nil {
+	if err := retry(ctx, func() (err error) { topics, err = c.describeTopics(ctx); return err }); err != nil {
 		return err
 	}
 	if len(topics) == 0 {
@@ -229,17 +275,17 @@ func (c *copier) findTopics(ctx context.Context) error {
 		before[j.key] = j
 	}
 	first := c.jobs == nil
-	c.copy.Topics, c.jobs = topics, nil
+	c.manifest.Topics, c.jobs = topics, nil
 	for i := range topics {
 		t := &topics[i]
 		for index := range t.Partitions {
 			key, p := cli.PartitionKey{Topic: t.Name, Partition: int32(index)}, &t.Partitions[index]
 			j := before[key]
 			if j == nil || j.topicID != t.ID {
-				j = &job{key: key, topicID: t.ID, store: c.store, notes: c.notes}
+				j = &job{key: key, topicID: t.ID, store: c.store, out: c.out}
 			}
 			if first {
-				j.inherit(formerFiles(c.former, t, index))
+				j.inherit(previousFiles(c.previous, t, index))
 			}
 			j.compacted, j.publish = t.Compacted, func() { c.publish(j, p) }
 			j.fetch = c.fetcher(key, t.ID, t.Compacted)
@@ -249,13 +295,13 @@ func (c *copier) findTopics(ctx context.Context) error {
 	return nil
 }
 
-// formerFiles returns the files of a partition in the previous backup. Compacted topics are copied
+// previousFiles returns the files of a partition in the previous backup. Compacted topics are copied
 // in full, so that their backups do not keep values that the cluster has removed.
-func formerFiles(former *archive.Copy, t *archive.Topic, partition int) []archive.File {
-	if former == nil || t.Compacted {
+func previousFiles(previous *archive.Manifest, t *archive.Topic, partition int) []archive.File {
+	if previous == nil || t.Compacted {
 		return nil
 	}
-	for _, f := range former.Topics {
+	for _, f := range previous.Topics {
 		if f.Name == t.Name && f.ID == t.ID && !f.Compacted && partition < len(f.Partitions) {
 			return f.Partitions[partition].Files
 		}
@@ -270,7 +316,7 @@ func (c *copier) describeTopics(ctx context.Context) (topics []archive.Topic, er
 		return nil, cli.KafkaError(err, "")
 	}
 	if meta.ClusterID != nil {
-		c.copy.ClusterID = *meta.ClusterID
+		c.manifest.ClusterID = *meta.ClusterID
 	}
 	var names []string
 	for _, t := range meta.Topics {

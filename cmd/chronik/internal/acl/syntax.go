@@ -102,6 +102,14 @@ func infoOf(a *authz.ACL) Info {
 	return Info{a.Principal, strings.ToLower(a.Permission.String()), authz.OperationText(a.Operation), resource{a.Type, a.Pattern, a.Name}.String(), a.Host}
 }
 
+func infosOf(acls []*authz.ACL) []Info {
+	all := []Info{}
+	for _, a := range acls {
+		all = append(all, infoOf(a))
+	}
+	return all
+}
+
 // String returns the ACL as a sentence's part.
 func (a Info) String() string {
 	s := fmt.Sprintf("%s %s %s %s", a.Permission, a.Principal, a.Operation, a.Resource)

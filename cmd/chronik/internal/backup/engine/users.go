@@ -1,4 +1,4 @@
-package backup
+package engine
 
 import (
 	"context"
@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/cluster/authz"
-	"chronik/cmd/chronik/internal/acl"
 	"chronik/cmd/chronik/internal/backup/archive"
 	"chronik/cmd/chronik/internal/cli"
 	"chronik/protocol/scram"
@@ -20,12 +19,12 @@ import (
 // Users are copied with what their cluster keeps of passwords, sealed by it, and rules as they
 // are. A copy without them is still one of all topics: whoever may not see them is told so.
 
-// leftOut tells people why something is not copied or restored, and returns err if that is no
+// skipIfUnavailable tells people why something is not copied or restored, and returns err if that is no
 // reason to go on.
-func (p *Partitions) leftOut(what string, err error) error {
+func (p *cluster) skipIfUnavailable(what string, err error) error {
 	for _, e := range []error{kerr.ClusterAuthorizationFailed, kerr.SecurityDisabled, kerr.UnsupportedVersion, kerr.UnacceptableCredential, errNoKeys, cli.ErrNoACLs} {
 		if errors.Is(err, e) {
-			text.Fprintf(p.notes, "without %s: %s\n", what, cli.ErrorLine(err))
+			text.Fprintf(p.out, "without %s: %s\n", what, cli.ErrorLine(err))
 			return nil
 		}
 	}
@@ -35,7 +34,7 @@ func (p *Partitions) leftOut(what string, err error) error {
 var errNoKeys = errors.New("this cluster does not tell what it keeps of passwords")
 
 // users returns all users with their keys, nil if there are none.
-func (p *Partitions) users(ctx context.Context) (all []archive.User, err error) {
+func (p *cluster) users(ctx context.Context) (all []archive.User, err error) {
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
 	req.UnknownTags.Set(scram.KeysTag, []byte{1})
 	resp, err := cli.RetryDial(ctx, func() (*kmsg.DescribeUserSCRAMCredentialsResponse, error) { return req.RequestWith(ctx, p.client) })
@@ -66,13 +65,13 @@ func (p *Partitions) users(ctx context.Context) (all []archive.User, err error) 
 	return all, nil
 }
 
-// rules returns all ACLs, nil if there are none.
-func (p *Partitions) rules(ctx context.Context) (all []archive.Rule, err error) {
+// acls returns all ACLs, nil if there are none.
+func (p *cluster) acls(ctx context.Context) (all []archive.ACL, err error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourcePatternType, req.Operation, req.PermissionType = 1, 1, 1, 1 // any
 	acls, err := cli.DescribeACLs(ctx, p.client, req)
 	for _, a := range acls {
-		all = append(all, archive.Rule{
+		all = append(all, archive.ACL{
 			Type: int8(a.Type), Pattern: int8(a.Pattern), Name: a.Name, Principal: a.Principal, Host: a.Host, //nolint:gosec // they come from a byte
 			Operation: int8(a.Operation), Permission: int8(a.Permission), //nolint:gosec // likewise
 		})
@@ -80,50 +79,50 @@ func (p *Partitions) rules(ctx context.Context) (all []archive.Rule, err error) 
 	return all, err
 }
 
-// secure adds users and ACLs to the backup.
-func (c *copier) secure(ctx context.Context) error {
+// copyAccess adds users and ACLs to the backup.
+func (c *copier) copyAccess(ctx context.Context) error {
 	served, err := c.serves(ctx, kmsg.DescribeUserSCRAMCredentials)
 	if err != nil || !served { // Such a release has neither users nor ACLs.
 		return err
 	}
-	if c.copy.Users, err = c.users(ctx); err != nil {
-		err = c.leftOut("users", err)
+	if c.manifest.Users, err = c.users(ctx); err != nil {
+		err = c.skipIfUnavailable("users", err)
 	}
 	if err != nil {
 		return fmt.Errorf("users: %w", err)
 	}
-	if c.copy.Rules, err = c.rules(ctx); errors.Is(err, cli.ErrNoACLs) {
+	if c.manifest.ACLs, err = c.acls(ctx); errors.Is(err, cli.ErrNoACLs) {
 		return nil // there is nothing to copy
 	} else if err != nil {
-		err = c.leftOut("rules", err)
+		err = c.skipIfUnavailable("rules", err)
 	}
 	return err
 }
 
 // secure brings back users that are missing, and rules.
-func (r *Restorer) secure(ctx context.Context) error {
+func (r *restorer) restoreAccess(ctx context.Context) error {
 	if err := r.addUsers(ctx); err != nil {
-		if err := r.leftOut("users", err); err != nil {
+		if err := r.skipIfUnavailable("users", err); err != nil {
 			return fmt.Errorf("users: %w", err)
 		}
 	}
-	if err := r.addRules(ctx); err != nil {
-		if err := r.leftOut("rules", err); err != nil {
+	if err := r.addACLs(ctx); err != nil {
+		if err := r.skipIfUnavailable("rules", err); err != nil {
 			return fmt.Errorf("rules: %w", err)
 		}
 	}
 	return nil
 }
 
-func (r *Restorer) addUsers(ctx context.Context) error {
-	if len(r.Copy.Users) == 0 {
+func (r *restorer) addUsers(ctx context.Context) error {
+	if len(r.manifest.Users) == 0 {
 		return nil
 	}
 	there, err := cli.UsersOf(ctx, r.admin)
 	if err != nil {
 		return err
 	}
-	missing := slices.DeleteFunc(slices.Clone(r.Copy.Users), func(u archive.User) bool {
+	missing := slices.DeleteFunc(slices.Clone(r.manifest.Users), func(u archive.User) bool {
 		return slices.ContainsFunc(there, func(t cli.UserInfo) bool { return t.User == u.Name })
 	})
 	n := countUsers(missing)
@@ -155,11 +154,11 @@ func (r *Restorer) addUsers(ctx context.Context) error {
 	return nil
 }
 
-// rulesAtOnce is how many rules are added by one request.
-const rulesAtOnce = 1000
+// aclsPerRequest is how many rules are added by one request.
+const aclsPerRequest = 1000
 
-func (r *Restorer) addRules(ctx context.Context) error {
-	for some := range slices.Chunk(r.Copy.Rules, rulesAtOnce) {
+func (r *restorer) addACLs(ctx context.Context) error {
+	for some := range slices.Chunk(r.manifest.ACLs, aclsPerRequest) {
 		acls := make([]authz.ACL, len(some))
 		for i, a := range some {
 			acls[i] = authz.ACL{
@@ -167,8 +166,8 @@ func (r *Restorer) addRules(ctx context.Context) error {
 				Operation: kmsg.ACLOperation(a.Operation), Permission: kmsg.ACLPermissionType(a.Permission),
 			}
 		}
-		added, err := acl.CreateACLs(ctx, r.client, acls)
-		r.addedRules += len(added)
+		added, err := cli.CreateACLs(ctx, r.client, acls)
+		r.addedACLs += len(added)
 		if err != nil {
 			return err
 		}

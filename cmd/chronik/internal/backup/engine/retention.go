@@ -1,4 +1,4 @@
-package backup
+package engine
 
 import (
 	"context"
@@ -76,18 +76,18 @@ func (c *retentionCheck) findings(now time.Time) (found []string) {
 
 // retentionDefaults returns the retention of new topics in the target cluster. It assumes Chronik's
 // built-in defaults if the cluster does not report them to this user.
-func (r *Restorer) retentionDefaults(ctx context.Context) map[string]string {
+func (r *restorer) retentionDefaults(ctx context.Context) map[string]string {
 	defaults := make(map[string]string)
 	for _, name := range []string{cleanupPolicyKey, retentionMsKey, retentionBytesKey} {
 		key, _ := topicconfig.Lookup(name)
 		defaults[name] = key.Default
 	}
-	for _, t := range r.Copy.Topics {
-		if r.made(t) {
+	for _, t := range r.manifest.Topics {
+		if r.created(t) {
 			continue
 		}
-		if would, err := r.admin.ValidateCreateTopics(ctx, 1, -1, nil, r.Prefix+t.Name); err == nil {
-			for name, c := range would[r.Prefix+t.Name].Configs {
+		if would, err := r.admin.ValidateCreateTopics(ctx, 1, -1, nil, r.opts.Prefix+t.Name); err == nil {
+			for name, c := range would[r.opts.Prefix+t.Name].Configs {
 				defaults[name] = c.MaybeValue()
 			}
 		}
@@ -97,11 +97,11 @@ func (r *Restorer) retentionDefaults(ctx context.Context) map[string]string {
 }
 
 // checkFiles verifies all files of the backup and warns of records that retention will delete.
-func (r *Restorer) checkFiles(ctx context.Context) error {
+func (r *restorer) checkFiles(ctx context.Context) error {
 	defaults := r.retentionDefaults(ctx)
 	r.retention = make(map[string]*retentionCheck)
-	for i := range r.Copy.Topics {
-		t := &r.Copy.Topics[i]
+	for i := range r.manifest.Topics {
+		t := &r.manifest.Topics[i]
 		check := newRetentionCheck(defaults, t.Configs)
 		r.retention[t.Name] = check
 		for _, p := range t.Partitions {
@@ -128,13 +128,13 @@ func (r *Restorer) checkFiles(ctx context.Context) error {
 }
 
 // warnOfRetention reports the retention limits that a topic's records exceed.
-func (r *Restorer) warnOfRetention(t *archive.Topic) {
+func (r *restorer) warnOfRetention(t *archive.Topic) {
 	for _, finding := range r.retention[t.Name].findings(time.Now()) {
-		if r.keepExpired {
-			text.Fprintf(r.notes, "topic %q: %s; --keep-expired sets it to -1\n", r.Prefix+t.Name, finding)
+		if r.opts.KeepExpired {
+			text.Fprintf(r.out, "topic %q: %s; --keep-expired sets it to -1\n", r.opts.Prefix+t.Name, finding)
 			continue
 		}
-		text.Fprintf(r.notes, "warning: topic %q: %s, so retention will delete restored records; restore with --keep-expired to keep them\n",
-			r.Prefix+t.Name, finding)
+		text.Fprintf(r.out, "warning: topic %q: %s, so retention will delete restored records; restore with --keep-expired to keep them\n",
+			r.opts.Prefix+t.Name, finding)
 	}
 }

@@ -1,4 +1,4 @@
-package backup
+package engine
 
 import (
 	"bytes"
@@ -53,8 +53,8 @@ type job struct {
 	fetch    fetchFunc
 	store    *archive.Archive
 	backup   string // name of the backup
-	progress *copied
-	notes    io.Writer
+	progress *progress
+	out      io.Writer
 	publish  func() // records files in the manifest
 
 	start, next int64          // the files that are not provisional cover [start, next)
@@ -94,7 +94,7 @@ func (j *job) skipTrimmed(err error) bool {
 	trimmed, ok := errors.AsType[*trimmedError](err)
 	if ok {
 		j.advance(trimmed.start)
-		fmt.Fprintf(j.notes, "partition %d of topic %q: records below offset %d were deleted during the backup and are not in it\n",
+		fmt.Fprintf(j.out, "partition %d of topic %q: records below offset %d were deleted during the backup and are not in it\n",
 			j.key.Partition, j.key.Topic, trimmed.start)
 	}
 	return ok
@@ -133,7 +133,7 @@ func (j *job) checkInherited(ctx context.Context, stable int64) error {
 			return err
 		}
 		if b, _, err := batch.Next(got.RecordBatches); err == nil {
-			if same, err = j.store.Ends(last, b); err != nil {
+			if same, err = j.store.EndsWith(last, b); err != nil {
 				return err
 			}
 		}

@@ -1,4 +1,4 @@
-package backup
+package engine
 
 import (
 	"bytes"
@@ -20,14 +20,14 @@ import (
 // fillBatchBytes is the size up to which records are put into one batch: what topics take by default.
 const fillBatchBytes = 900 << 10
 
-// filling writes the records of one partition into the new topic. They are numbered anew: an offset
+// filler writes the records of one partition into the new topic. They are numbered anew: an offset
 // is the number of records before it.
-type filling struct {
-	*Restorer
+type filler struct {
+	*restorer
 	topic     *archive.Topic
 	partition int32
 
-	there    int64            // records that an earlier run has written
+	existing int64            // records that an earlier run has written
 	last     *batch.Record    // of them, nil if it has gone meanwhile
 	next     int64            // the next record's offset
 	written  int64            // bytes that this run has produced
@@ -36,12 +36,12 @@ type filling struct {
 	builder  *batch.Builder
 }
 
-func (f *filling) name() string { return f.Prefix + f.topic.Name }
+func (f *filler) name() string { return f.opts.Prefix + f.topic.Name }
 
-func (f *filling) run(ctx context.Context) error {
+func (f *filler) run(ctx context.Context) error {
 	p := f.topic.Partitions[f.partition]
 	metadata := make(map[string]string)
-	for _, g := range f.Copy.Groups {
+	for _, g := range f.manifest.Groups {
 		for _, o := range g.Offsets {
 			if o.Topic == f.topic.Name && o.Partition == f.partition {
 				metadata[g.Name] = o.Metadata
@@ -70,10 +70,10 @@ func (f *filling) run(ctx context.Context) error {
 	if err := f.flush(ctx); err != nil {
 		return err
 	}
-	if f.there > f.next {
-		return f.disturbed()
+	if f.existing > f.next {
+		return f.foreignWrite()
 	}
-	f.settle(p.End+1, metadata)
+	f.mapOffsets(p.End+1, metadata)
 	f.result.Lock()
 	defer f.result.Unlock()
 	f.records += f.next
@@ -84,27 +84,27 @@ func (f *filling) run(ctx context.Context) error {
 	return nil
 }
 
-func (f *filling) disturbed() error {
+func (f *filler) foreignWrite() error {
 	return fmt.Errorf("somebody else writes to topic %q while it is restored: stop them, delete the topic, and run the command again", f.name())
 }
 
 // findEnd finds how much an earlier run has written.
-func (f *filling) findEnd(ctx context.Context) error {
-	if !f.made(*f.topic) {
+func (f *filler) findEnd(ctx context.Context) error {
+	if !f.created(*f.topic) {
 		return nil
 	}
-	err := f.persist(ctx, f.name(), f.partition, func(ctx context.Context) error {
+	err := f.retry(ctx, f.name(), f.partition, func(ctx context.Context) error {
 		ends, err := f.admin.ListEndOffsets(ctx, f.name())
 		if err != nil {
 			return err
 		}
-		f.there, err = cli.Listed(ends, f.name(), f.partition)
+		f.existing, err = cli.Listed(ends, f.name(), f.partition)
 		return err
 	})
-	if err != nil || f.there == 0 {
+	if err != nil || f.existing == 0 {
 		return err
 	}
-	got, err := f.fetcher(cli.PartitionKey{Topic: f.name(), Partition: f.partition}, "", false)(ctx, f.there-1, 1, fetchCommitted)
+	got, err := f.fetcher(cli.PartitionKey{Topic: f.name(), Partition: f.partition}, "", false)(ctx, f.existing-1, 1, fetchCommitted)
 	if err != nil {
 		return err
 	}
@@ -122,12 +122,12 @@ func (f *filling) findEnd(ctx context.Context) error {
 }
 
 // isLast tells if a record is the last one that an earlier run has written.
-func (f *filling) isLast(r *batch.Record) bool {
+func (f *filler) isLast(r *batch.Record) bool {
 	return f.last == nil || r.Timestamp == f.last.Timestamp && bytes.Equal(r.Key, f.last.Key) && bytes.Equal(r.Value, f.last.Value)
 }
 
-// settle notes where groups go on that had committed offsets below one.
-func (f *filling) settle(below int64, metadata map[string]string) {
+// mapOffsets out where groups go on that had committed offsets below one.
+func (f *filler) mapOffsets(below int64, metadata map[string]string) {
 	for len(f.commits) > 0 && f.commits[0].Offset < below {
 		group := f.commits[0].Metadata
 		f.commits = f.commits[1:]
@@ -140,7 +140,7 @@ func (f *filling) settle(below int64, metadata map[string]string) {
 }
 
 // add takes the records of a batch that the partition had when it was copied.
-func (f *filling) add(ctx context.Context, b batch.Batch, p archive.Partition, metadata map[string]string) error {
+func (f *filler) add(ctx context.Context, b batch.Batch, p archive.Partition, metadata map[string]string) error {
 	for r, err := range batch.Records(b) {
 		if err != nil {
 			return err
@@ -148,10 +148,10 @@ func (f *filling) add(ctx context.Context, b batch.Batch, p archive.Partition, m
 		if r.Offset < p.Start || r.Offset >= p.End {
 			continue
 		}
-		f.settle(r.Offset+1, metadata)
-		if f.next++; f.next <= f.there {
-			if f.next == f.there && !f.isLast(&r) {
-				return f.disturbed()
+		f.mapOffsets(r.Offset+1, metadata)
+		if f.next++; f.next <= f.existing {
+			if f.next == f.existing && !f.isLast(&r) {
+				return f.foreignWrite()
 			}
 			continue
 		}
@@ -175,12 +175,12 @@ func (f *filling) add(ctx context.Context, b batch.Batch, p archive.Partition, m
 	return nil
 }
 
-func (f *filling) options(codec batch.Codec) batch.Options {
+func (f *filler) options(codec batch.Codec) batch.Options {
 	return batch.Options{Codec: codec, Producer: &batch.Producer{ID: f.producer.ProducerID, Epoch: f.producer.ProducerEpoch, BaseSequence: f.sequence}}
 }
 
 // flush writes what was gathered, once: a batch that is sent again has the same sequence.
-func (f *filling) flush(ctx context.Context) error {
+func (f *filler) flush(ctx context.Context) error {
 	if f.builder == nil || f.builder.NumRecords() == 0 {
 		return nil
 	}
@@ -198,11 +198,11 @@ func (f *filling) flush(ctx context.Context) error {
 	return nil
 }
 
-func (f *filling) produce(ctx context.Context, b batch.Batch, at int64) error {
+func (f *filler) produce(ctx context.Context, b batch.Batch, at int64) error {
 	const timeout = 30_000 // ms
 	written := at
-	err := f.persist(ctx, f.name(), f.partition, func(ctx context.Context) error {
-		answer, err := f.ask(ctx, f.name(), f.partition, func(id [16]byte) kmsg.Request {
+	err := f.retry(ctx, f.name(), f.partition, func(ctx context.Context) error {
+		resp, err := f.request(ctx, f.name(), f.partition, func(id [16]byte) kmsg.Request {
 			p := kmsg.NewProduceRequestTopicPartition()
 			p.Partition, p.Records = f.partition, b
 			t := kmsg.NewProduceRequestTopic()
@@ -214,7 +214,7 @@ func (f *filling) produce(ctx context.Context, b batch.Batch, at int64) error {
 		if err != nil {
 			return err
 		}
-		r := answer.(*kmsg.ProduceResponse)
+		r := resp.(*kmsg.ProduceResponse)
 		if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
 			return errors.New("the broker's answer names no partition")
 		}
@@ -227,7 +227,7 @@ func (f *filling) produce(ctx context.Context, b batch.Batch, at int64) error {
 		return cli.Denied(err, cli.OnTopic(cli.ToWrite, f.name()))
 	})
 	if err == nil && written != at {
-		return f.disturbed()
+		return f.foreignWrite()
 	}
 	return err
 }

@@ -1,4 +1,4 @@
-package backup
+package engine
 
 import (
 	"context"
@@ -75,13 +75,13 @@ func (l *scriptedLog) fetch(_ context.Context, offset int64, _ int32, _ int8) (k
 }
 
 // job returns the job of a new backup that follows one with some files.
-func (l *scriptedLog) job(former []archive.File) *job {
+func (l *scriptedLog) job(previous []archive.File) *job {
 	l.backups++
 	j := &job{
 		key: cli.PartitionKey{Topic: "t", Partition: 0}, fetch: l.fetch, store: l.store, backup: fmt.Sprint(l.backups),
-		progress: new(copied), notes: io.Discard, publish: func() {},
+		progress: new(progress), out: io.Discard, publish: func() {},
 	}
-	j.inherit(former)
+	j.inherit(previous)
 	return j
 }
 

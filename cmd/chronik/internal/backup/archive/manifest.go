@@ -20,7 +20,7 @@ const (
 )
 
 // version returns the lowest format that describes the backup.
-func (c *Copy) version() int {
+func (c *Manifest) version() int {
 	for f := range c.Files() {
 		if f.Provisional {
 			return formatProvisional
@@ -29,8 +29,8 @@ func (c *Copy) version() int {
 	return format
 }
 
-// Copy says what a copy consists of.
-type Copy struct {
+// Manifest says what a copy consists of.
+type Manifest struct {
 	Format    int       `json:"format"`
 	ClusterID string    `json:"cluster_id"`
 	Began     time.Time `json:"began"`
@@ -39,11 +39,11 @@ type Copy struct {
 	Groups    []Group   `json:"groups"`
 	// Users and Rules are of the whole cluster, and missing in a copy of chosen topics.
 	Users []User `json:"users,omitempty"`
-	Rules []Rule `json:"rules,omitempty"`
+	ACLs  []ACL  `json:"rules,omitempty"`
 }
 
 // User is a way in which a user logs in, with what its cluster keeps of the password. All
-// numbers here and in [Rule] are those of Kafka's protocol.
+// numbers here and in [ACL] are those of Kafka's protocol.
 type User struct {
 	Name       string `json:"name"`
 	Mechanism  int8   `json:"mechanism"`
@@ -51,8 +51,8 @@ type User struct {
 	Keys       []byte `json:"keys"`
 }
 
-// Rule is an ACL.
-type Rule struct {
+// ACL is an ACL.
+type ACL struct {
 	Type       int8   `json:"type"` // of the resource
 	Pattern    int8   `json:"pattern"`
 	Name       string `json:"name"`
@@ -115,7 +115,7 @@ type envelope struct {
 	Copy   json.RawMessage `json:"copy"`
 }
 
-func encode(c *Copy) ([]byte, error) {
+func encode(c *Manifest) ([]byte, error) {
 	text, err := json.Marshal(c)
 	if err != nil {
 		return nil, err
@@ -128,17 +128,17 @@ func checksum(b []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-var errDamaged = errors.New("damaged: its checksum is wrong")
+var errChecksum = errors.New("damaged: its checksum is wrong")
 
 // decode returns a copy in which everything is as this package writes it.
-func decode(text []byte) (*Copy, error) {
+func decode(text []byte) (*Manifest, error) {
 	var e envelope
 	if err := json.Unmarshal(text, &e); err != nil {
 		return nil, fmt.Errorf("damaged: %w", err)
 	}
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, e.Copy); err != nil || checksum(compact.Bytes()) != e.SHA256 {
-		return nil, errDamaged
+		return nil, errChecksum
 	}
 	var version struct{ Format int }
 	if err := json.Unmarshal(e.Copy, &version); err != nil {
@@ -147,7 +147,7 @@ func decode(text []byte) (*Copy, error) {
 	if version.Format != format && version.Format != formatProvisional {
 		return nil, fmt.Errorf("its format is %d, this program knows %d: use a newer chronik", version.Format, formatProvisional)
 	}
-	c := new(Copy)
+	c := new(Manifest)
 	if err := json.Unmarshal(e.Copy, c); err != nil {
 		return nil, err
 	}
@@ -155,7 +155,7 @@ func decode(text []byte) (*Copy, error) {
 }
 
 // check finds what would lead a reader astray.
-func (c *Copy) check() error {
+func (c *Manifest) check() error {
 	partitions := make(map[string]int)
 	for _, t := range c.Topics {
 		if _, twice := partitions[t.Name]; twice || t.Name == "" {
@@ -186,7 +186,7 @@ func (c *Copy) check() error {
 }
 
 // Files returns all files of the copy.
-func (c *Copy) Files() iter.Seq[File] {
+func (c *Manifest) Files() iter.Seq[File] {
 	return func(yield func(File) bool) {
 		for _, t := range c.Topics {
 			for _, p := range t.Partitions {

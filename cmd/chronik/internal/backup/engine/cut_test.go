@@ -1,4 +1,4 @@
-package backup
+package engine
 
 import (
 	"context"
@@ -120,12 +120,12 @@ func TestCutFallsBetweenTransactions(t *testing.T) {
 			m.advance()
 		}
 		committed := len(m.markers)
-		var notes strings.Builder
-		c := newCutter(m, &notes)
+		var out strings.Builder
+		c := newCutter(m, &out)
 		c.quiet, c.poll = time.Hour, 0
 		found, err := c.find(t.Context())
 		require.NoError(t, err)
-		require.Empty(t, notes.String())
+		require.Empty(t, out.String())
 		for i, markers := range m.markers {
 			included := 0
 			for p, marker := range markers {
@@ -140,14 +140,14 @@ func TestCutFallsBetweenTransactions(t *testing.T) {
 
 // stoppedAt returns a model whose producer stands still after some steps, and a cutter that does not wait.
 func stoppedAt(steps int) (*txnModel, *cutter, *strings.Builder) {
-	m, notes := newTxnModel(1, false), new(strings.Builder)
+	m, out := newTxnModel(1, false), new(strings.Builder)
 	m.pace = 1
 	for range steps {
 		m.advance()
 	}
-	c := newCutter(m, notes)
+	c := newCutter(m, out)
 	c.poll, c.unlisted, c.markers = 0, 0, 0
-	return m, c, notes
+	return m, c, out
 }
 
 func TestCutFailsWithoutTheMarkersOfACommit(t *testing.T) {
@@ -160,10 +160,10 @@ func TestCutFailsWithoutTheMarkersOfACommit(t *testing.T) {
 
 func TestCutWarnsOfUnlistedTransactions(t *testing.T) {
 	t.Parallel()
-	m, c, notes := stoppedAt(4)
+	m, c, out := stoppedAt(4)
 	m.unlisted = true
 	found, err := c.find(t.Context())
 	require.NoError(t, err)
 	require.True(t, maps.Equal(m.ends, found.ends))
-	require.Contains(t, notes.String(), "warning: no coordinator lists the transactions of producer 7")
+	require.Contains(t, out.String(), "warning: no coordinator lists the transactions of producer 7")
 }

@@ -4,8 +4,6 @@ package consume
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,27 +11,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/cmd/chronik/internal/cli"
-	"chronik/protocol/text"
+	"chronik/cmd/chronik/internal/position"
 )
 
-type ConsumeFlags struct {
+type consumeFlags struct {
 	cli.ClientFlags
-	FromBeginning, untilEnd bool
-	Offset                  int64
-	HasOffset               bool
-	untilOffset             int64
-	hasUntilOffset          bool
-	untilTime               string
-	end                     endPoint
-	Partitions              []int32
-	FromTime, group, format string
-	maxMessages             int64
-	readCommitted           bool
+	position.StartFlags
+	untilEnd       bool
+	untilOffset    int64
+	hasUntilOffset bool
+	untilTime      string
+	end            position.Point
+	partitions     []int32
+	group, format  string
+	maxMessages    int64
+	readCommitted  bool
 }
 
 // Command returns the consume command.
 func Command() *cobra.Command {
-	var f ConsumeFlags
+	var f consumeFlags
 	cmd := &cobra.Command{
 		Use: "consume TOPIC...", Short: "Print records", GroupID: cli.GroupClient,
 		Long: `Print the records of topics: their values, one per line, or what --format or
@@ -78,7 +75,7 @@ key_encoding or value_encoding that says "base64".
 	fl.BoolVarP(&f.FromBeginning, "from-beginning", "B", false, "start at the first record")
 	fl.Int64VarP(&f.Offset, "offset", "o", 0, "start at this offset; -N starts N records before the end")
 	fl.StringVarP(&f.FromTime, "from-time", "t", "", "start at a time: RFC 3339, or a duration ago such as 10m")
-	fl.Int32SliceVarP(&f.Partitions, "partition", "p", nil, "read only these partitions")
+	fl.Int32SliceVarP(&f.partitions, "partition", "p", nil, "read only these partitions")
 	fl.BoolVarP(&f.untilEnd, "until-end", "e", false, "stop at the end that the topic has now; start at the beginning unless told otherwise")
 	fl.Int64Var(&f.untilOffset, "until-offset", 0, "stop before this offset; -N stops N records before the end; start as with --until-end")
 	fl.StringVar(&f.untilTime, "until-time", "", "stop before the first record of this time, given as for --from-time; start as with --until-end")
@@ -90,7 +87,7 @@ key_encoding or value_encoding that says "base64".
 }
 
 // check refuses flags that contradict each other.
-func (f *ConsumeFlags) check(cmd *cobra.Command) error {
+func (f *consumeFlags) check(cmd *cobra.Command) error {
 	starts := 0
 	for _, given := range []bool{f.FromBeginning, f.HasOffset, f.FromTime != ""} {
 		if given {
@@ -108,7 +105,7 @@ func (f *ConsumeFlags) check(cmd *cobra.Command) error {
 		return cli.Usagef("only one of --until-end, --until-offset and --until-time can be given")
 	case starts > 1:
 		return cli.Usagef("only one of --from-beginning, --offset and --from-time can be given")
-	case f.group != "" && (f.HasOffset || len(f.Partitions) > 0):
+	case f.group != "" && (f.HasOffset || len(f.partitions) > 0):
 		return cli.Usagef("--group cannot be used with --offset or --partition: the group decides both")
 	case f.JSON && cmd.Flags().Changed("format"):
 		return cli.Usagef("only one of --json and --format can be given")
@@ -119,7 +116,7 @@ func (f *ConsumeFlags) check(cmd *cobra.Command) error {
 }
 
 // options returns the consumer's settings, whatever it reads.
-func (f *ConsumeFlags) options() []kgo.Opt {
+func (f *consumeFlags) options() []kgo.Opt {
 	isolation := kgo.ReadUncommitted()
 	if f.readCommitted {
 		isolation = kgo.ReadCommitted()
@@ -132,7 +129,7 @@ func (f *ConsumeFlags) options() []kgo.Opt {
 	}
 }
 
-func (f *ConsumeFlags) run(cmd *cobra.Command, topics []string) error {
+func (f *consumeFlags) run(cmd *cobra.Command, topics []string) error {
 	if err := f.check(cmd); err != nil {
 		return err
 	}
@@ -141,9 +138,12 @@ func (f *ConsumeFlags) run(cmd *cobra.Command, topics []string) error {
 		return err
 	}
 	now := time.Now()
-	start, err := f.StartAt(now)
+	start, err := f.Start(now)
 	if err != nil {
 		return err
+	}
+	if start.Kind == position.AtEnd && f.bounded() {
+		start.Kind = position.AtBeginning
 	}
 	if f.end, err = f.endAt(now); err != nil {
 		return err
@@ -171,7 +171,7 @@ func (f *ConsumeFlags) run(cmd *cobra.Command, topics []string) error {
 
 // quiet turns the ways to end that are nobody's mistake into success. An interrupt is one
 // unless the end of the topic was asked for: what is printed is then not all there was.
-func (f *ConsumeFlags) quiet(err error) error {
+func (f *consumeFlags) quiet(err error) error {
 	switch {
 	case isBrokenPipe(err):
 		return nil
@@ -183,115 +183,25 @@ func (f *ConsumeFlags) quiet(err error) error {
 	return err
 }
 
-// startPoint is where to begin in a partition.
-type startPoint struct {
-	kind   startKind
-	offset int64 // for startOffset: an offset, or the number of records before the end if negative
-	milli  int64 // for startTime: milliseconds since 1970
-}
-
-type startKind int
-
-const (
-	startEnd startKind = iota
-	startBeginning
-	startOffset
-	startTime
-)
-
-// StartAt returns where to begin.
-func (f *ConsumeFlags) StartAt(now time.Time) (startPoint, error) {
-	switch {
-	case f.HasOffset:
-		return startPoint{kind: startOffset, offset: f.Offset}, nil
-	case f.FromTime != "":
-		t, err := parseTime("--from-time", f.FromTime, now)
-		return startPoint{kind: startTime, milli: t.UnixMilli()}, err
-	case f.FromBeginning || f.bounded():
-		return startPoint{kind: startBeginning}, nil
-	}
-	return startPoint{kind: startEnd}, nil
-}
-
-// endPoint is where to stop in a partition: before the record that a startPoint names.
-type endPoint startPoint
-
 // bounded tells if there is an end to read to.
-func (f *ConsumeFlags) bounded() bool { return f.untilEnd || f.hasUntilOffset || f.untilTime != "" }
+func (f *consumeFlags) bounded() bool { return f.untilEnd || f.hasUntilOffset || f.untilTime != "" }
 
 // endAt returns where to stop.
-func (f *ConsumeFlags) endAt(now time.Time) (endPoint, error) {
+func (f *consumeFlags) endAt(now time.Time) (position.Point, error) {
 	switch {
 	case f.hasUntilOffset:
-		return endPoint{kind: startOffset, offset: f.untilOffset}, nil
+		return position.Point{Kind: position.AtOffset, Offset: f.untilOffset}, nil
 	case f.untilTime != "":
-		t, err := parseTime("--until-time", f.untilTime, now)
+		t, err := position.ParseTime("--until-time", f.untilTime, now)
 		if err == nil && t.After(now) {
 			err = cli.Usagef("--until-time %q is still to come: 'timeout 10m chronik consume ...' stops after a while", f.untilTime)
 		}
-		return endPoint{kind: startTime, milli: t.UnixMilli()}, err
+		return position.Point{Kind: position.AtTime, Milli: t.UnixMilli()}, err
 	}
-	return endPoint{}, nil
+	return position.Point{}, nil
 }
 
-// stop returns the offset to stop at in a partition whose log holds [low, high). It may be one
-// that is still to come.
-func (p endPoint) stop(low, high, byTime int64) int64 {
-	switch {
-	case p.kind == startTime:
-		return byTime
-	case p.kind != startOffset:
-		return high
-	case p.offset < 0:
-		return max(low, high+p.offset)
-	}
-	return p.offset
-}
-
-// parseTime reads a flag's time, or a duration before now.
-func parseTime(flag, s string, now time.Time) (time.Time, error) {
-	if t, err := time.Parse(time.RFC3339, s); err == nil {
-		return t, nil
-	}
-	if t, err := time.ParseInLocation(time.DateOnly, s, time.Local); err == nil {
-		return t, nil
-	}
-	if d, err := text.Duration(s); err == nil && d >= 0 {
-		return now.Add(-d), nil
-	}
-	return time.Time{}, cli.Usagef("%s %q is neither a time like 2026-01-31T08:00:00Z nor a duration ago like 10m or 36h", flag, s)
-}
-
-// offset returns what a group begins with where it has not committed.
-func (p startPoint) reset() kgo.Offset {
-	switch p.kind {
-	case startBeginning:
-		return kgo.NewOffset().AtStart()
-	case startTime:
-		return kgo.NewOffset().AfterMilli(p.milli)
-	case startEnd, startOffset:
-	}
-	return kgo.NewOffset().AtEnd()
-}
-
-// resolve returns the offset in a partition whose log holds [low, high).
-// byTime is the first offset at or after the asked time.
-func (p startPoint) resolve(low, high, byTime int64) (int64, error) {
-	switch p.kind {
-	case startBeginning:
-		return low, nil
-	case startTime:
-		return byTime, nil
-	case startOffset:
-		if p.offset < 0 {
-			return max(low, high+p.offset), nil
-		}
-		if p.offset < low || p.offset > high {
-			return 0, fmt.Errorf("offset %s is out of range: the log holds offsets from %d up to, not including, %d",
-				strconv.FormatInt(p.offset, 10), low, high)
-		}
-		return p.offset, nil
-	case startEnd:
-	}
-	return high, nil
+// rangeFrom returns the records to read from start on.
+func (f *consumeFlags) rangeFrom(start position.Point) position.Range {
+	return position.Range{Start: start, End: f.end, Partitions: f.partitions, ReadCommitted: f.readCommitted}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/cmd/chronik/internal/cli"
+	"chronik/cmd/chronik/internal/position"
 )
 
 // Goal: a member that is given no partition is at the end only when the others
@@ -13,8 +14,8 @@ import (
 func TestConsumeMemberWithoutPartitions(t *testing.T) {
 	a, b := cli.PartitionKey{Topic: "t", Partition: 0}, cli.PartitionKey{Topic: "t", Partition: 1}
 	r := &reader{
-		flags: &ConsumeFlags{untilEnd: true, group: "g"}, positions: map[cli.PartitionKey]int64{},
-		span: &span{Starts: map[cli.PartitionKey]int64{a: 0, b: 0}, ends: map[cli.PartitionKey]int64{a: 5, b: 7}},
+		flags: &consumeFlags{untilEnd: true, group: "g"}, positions: map[cli.PartitionKey]int64{},
+		span: &position.Span{Starts: map[cli.PartitionKey]int64{a: 0, b: 0}, Ends: map[cli.PartitionKey]int64{a: 5, b: 7}},
 	}
 	r.committed = map[cli.PartitionKey]int64{a: 5, b: 6}
 	require.True(t, r.idle())
@@ -30,8 +31,8 @@ func TestConsumeMemberWithoutPartitions(t *testing.T) {
 // read to the end.
 func TestUntilEndKnowsNothingAtFirst(t *testing.T) {
 	a, b := cli.PartitionKey{Topic: "t", Partition: 0}, cli.PartitionKey{Topic: "t", Partition: 1}
-	s := &span{Starts: map[cli.PartitionKey]int64{a: 0, b: 0}, ends: map[cli.PartitionKey]int64{a: 5, b: 0}}
-	r := &reader{flags: &ConsumeFlags{untilEnd: true, group: "g"}, span: s, positions: make(map[cli.PartitionKey]int64)}
+	s := &position.Span{Starts: map[cli.PartitionKey]int64{a: 0, b: 0}, Ends: map[cli.PartitionKey]int64{a: 5, b: 0}}
+	r := &reader{flags: &consumeFlags{untilEnd: true, group: "g"}, span: s, positions: make(map[cli.PartitionKey]int64)}
 	require.False(t, r.atEnd())
 	r.committed = map[cli.PartitionKey]int64{a: 4, b: 0}
 	require.False(t, r.atEnd(), "another member has not read all")

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/cmd/chronik/internal/cli"
+	"chronik/cmd/chronik/internal/position"
 )
 
 const (
@@ -25,16 +26,16 @@ const (
 	pollRecordsMax = 10_000
 	// leaveTimeout bounds committing and leaving a group at the end.
 	leaveTimeout = 5 * time.Second
-	// leavePatience is how long the client may take to leave a group before it is taken to
+	// leaveWait is how long the client may take to leave a group before it is taken to
 	// wait until the group has formed.
-	leavePatience = time.Second
+	leaveWait = time.Second
 )
 
 // reader prints records until it is told to stop.
 type reader struct {
-	flags  *ConsumeFlags
+	flags  *consumeFlags
 	choice topicChoice
-	start  startPoint
+	start  position.Point
 	sink   *sink
 	left   int64 // records still to print; 0 at the start is without end
 
@@ -42,7 +43,7 @@ type reader struct {
 	topics    []string // that are there
 	late      []string // of them, those that were not there at first
 	missing   int      // topics that were named and are not there yet
-	span      *span
+	span      *position.Span
 	positions map[cli.PartitionKey]int64 // next offset of each partition that is read
 	committed map[cli.PartitionKey]int64 // the group's, of all partitions, as last seen
 }
@@ -81,10 +82,10 @@ func (r *reader) readGroup(ctx context.Context, a *kadm.Client) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	r.positions = make(map[cli.PartitionKey]int64)
-	living, cease := context.WithCancel(context.WithoutCancel(ctx))
-	defer cease()
-	opts := append(r.flags.options(), kgo.WithContext(living),
-		kgo.ConsumeTopics(r.topics...), kgo.ConsumerGroup(r.flags.group), kgo.ConsumeResetOffset(r.start.reset()),
+	clientCtx, stopClient := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopClient()
+	opts := append(r.flags.options(), kgo.WithContext(clientCtx),
+		kgo.ConsumeTopics(r.topics...), kgo.ConsumerGroup(r.flags.group), kgo.ConsumeResetOffset(r.start.ResetOffset()),
 		kgo.AdjustFetchOffsetsFn(r.fromBeginning),
 		// Both are what other clients use by default, so that they can share a group.
 		kgo.Balancers(kgo.RangeBalancer(), kgo.CooperativeStickyBalancer()),
@@ -116,8 +117,8 @@ func (r *reader) readGroup(ctx context.Context, a *kadm.Client) error {
 	if errors.Is(err, errAtEnd) {
 		err = nil
 	}
-	err = errors.Join(r.flags.quiet(err), r.leave(ctx, c, cease))
-	cease() // or closing the client would wait for a group that waits for others
+	err = errors.Join(r.flags.quiet(err), r.leave(ctx, c, stopClient))
+	stopClient() // or closing the client would wait for a group that waits for others
 	return err
 }
 
@@ -125,19 +126,19 @@ func (r *reader) readGroup(ctx context.Context, a *kadm.Client) error {
 var errAtEnd = errors.New("at the end")
 
 // leave commits what was printed and leaves the group, also after an interrupt. It may end the
-// client with cease.
-func (r *reader) leave(ctx context.Context, c *kgo.Client, cease func()) error {
+// client with stopClient.
+func (r *reader) leave(ctx context.Context, c *kgo.Client, stopClient func()) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
 	defer cancel()
 	c.AllowRebalance()
 	if err := c.CommitMarkedOffsets(ctx); err != nil {
 		return fmt.Errorf("committing the offsets of group %q: %w", r.flags.group, cli.KafkaError(cli.Denied(err, cli.OnGroup(cli.ToRead, r.flags.group), cli.OnTopic(cli.ToRead)), ""))
 	}
-	soon, stop := context.WithTimeout(ctx, leavePatience)
+	soon, stop := context.WithTimeout(ctx, leaveWait)
 	defer stop()
 	err := c.LeaveGroupContext(soon)
 	if soon.Err() != nil {
-		cease()
+		stopClient()
 		id, _ := c.GroupMetadata()
 		err = r.leaveForming(ctx, id)
 	}
@@ -193,7 +194,7 @@ func (r *reader) assigned(ctx context.Context, a *kadm.Client, partitions map[st
 // readCommits notes where the group is, in partitions of other members, too.
 func (r *reader) readCommits(ctx context.Context, a *kadm.Client) error {
 	r.mu.Lock()
-	topics, committed, lows := r.topics, maps.Clone(r.span.Starts), maps.Clone(r.span.lows)
+	topics, committed, lows := r.topics, maps.Clone(r.span.Starts), maps.Clone(r.span.Lows)
 	r.mu.Unlock()
 	commits, err := cli.RetryDial(ctx, func() (kadm.OffsetResponses, error) { return a.FetchOffsetsForTopics(ctx, r.flags.group, topics...) })
 	if err != nil {
@@ -272,7 +273,7 @@ func (r *reader) atEnd() bool {
 		at = r.committed
 	}
 	// As long as neither is known nothing has been read by anybody.
-	return r.flags.bounded() && r.missing == 0 && len(at) > 0 && r.span.done(at)
+	return r.flags.bounded() && r.missing == 0 && len(at) > 0 && r.span.Done(at)
 }
 
 // poll prints what is fetched until the end, an error, or the end of ctx.
@@ -346,7 +347,7 @@ func (r *reader) advance(rec *kgo.Record) {
 func (r *reader) endOf(rec *kgo.Record) int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.span.ends[cli.PartitionKey{Topic: rec.Topic, Partition: rec.Partition}]
+	return r.span.Ends[cli.PartitionKey{Topic: rec.Topic, Partition: rec.Partition}]
 }
 
 // isBrokenPipe tells that nobody reads the output any more.

@@ -18,17 +18,17 @@ type sink struct {
 	layout *kgo.RecordFormatter // nil for JSON
 	enc    *json.Encoder
 	buf    []byte
-	shown  bool // on a terminal, which is not to obey records
+	escape bool // on a terminal, which is not to obey records
 }
 
-func (f *ConsumeFlags) newSink(out io.Writer) (*sink, error) {
+func (f *consumeFlags) newSink(out io.Writer) (*sink, error) {
 	s := &sink{out: bufio.NewWriterSize(out, 64<<10)}
 	if f.JSON {
 		s.enc = cli.NewEncoder(s.out)
 		return s, nil
 	}
 	// Who writes escapes into the layout wants them.
-	s.shown = cli.OnTerminal(out) && !strings.Contains(f.format, `\x`)
+	s.escape = cli.OnTerminal(out) && !strings.Contains(f.format, `\x`)
 	var err error
 	if s.layout, err = kgo.NewRecordFormatter(f.format); err != nil {
 		return nil, cli.Usagef("--format %q: %w", f.format, err)
@@ -41,7 +41,7 @@ func (s *sink) print(r *kgo.Record) error {
 		return s.enc.Encode(RecordOf(r))
 	}
 	s.buf = s.layout.AppendRecord(s.buf[:0], r)
-	if s.shown {
+	if s.escape {
 		s.buf = append(s.buf[:0], text.ShowLines(string(s.buf))...)
 	}
 	_, err := s.out.Write(s.buf)

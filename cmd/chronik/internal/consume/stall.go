@@ -36,7 +36,7 @@ func (r *reader) next(ctx context.Context, c *kgo.Client, most int) (kgo.Fetches
 			return fetches, nil
 		}
 		c.AllowRebalance()
-		switch err := r.passDeleted(ctx, kadm.NewClient(c)); {
+		switch err := r.skipDeleted(ctx, kadm.NewClient(c)); {
 		case err == nil && r.atEnd():
 			return nil, nil
 		case err == nil:
@@ -51,9 +51,9 @@ func (r *reader) next(ctx context.Context, c *kgo.Client, most int) (kgo.Fetches
 	}
 }
 
-// passDeleted asks the partitions that are not at their end where their logs start now.
+// skipDeleted asks the partitions that are not at their end where their logs start now.
 // Records that were deleted before they were read are passed over.
-func (r *reader) passDeleted(ctx context.Context, a *kadm.Client) error {
+func (r *reader) skipDeleted(ctx context.Context, a *kadm.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, stallTime)
 	defer cancel()
 	r.mu.Lock()
@@ -62,7 +62,7 @@ func (r *reader) passDeleted(ctx context.Context, a *kadm.Client) error {
 	lows, err := a.ListStartOffsets(ctx, topics...)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for p, end := range r.span.ends {
+	for p, end := range r.span.Ends {
 		at, own := r.positions[p]
 		if at >= end || !own && len(r.positions) > 0 {
 			continue

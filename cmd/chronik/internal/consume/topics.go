@@ -18,11 +18,12 @@ import (
 
 	"chronik/actors/runtime"
 	"chronik/cmd/chronik/internal/cli"
+	"chronik/cmd/chronik/internal/position"
 	"chronik/protocol/text"
 )
 
-// topicsPause is the time between two looks for topics that are not there yet.
-const topicsPause = 500 * time.Millisecond
+// topicPollInterval is the time between two looks for topics that are not there yet.
+const topicPollInterval = 500 * time.Millisecond
 
 // topicChoice is what is to be read: topics by name, and patterns with * and ?.
 type topicChoice struct{ names, patterns []string }
@@ -120,13 +121,13 @@ func (r *reader) begin(ctx context.Context, a *kadm.Client) error {
 		}
 		fmt.Fprintf(os.Stderr, "chronik: waiting for %s\n", text.Show(absent))
 	}
-	r.span = NewSpan()
+	r.span = position.NewSpan()
 	if len(found) > 0 {
 		r.topics, r.missing = found, len(missing.names)
-		return f.AddSpan(ctx, a, r.span, found, r.start)
+		return f.rangeFrom(r.start).Resolve(ctx, a, r.span, found...)
 	}
 	for len(r.topics) == 0 {
-		if err := runtime.Sleep(ctx, topicsPause); err != nil {
+		if err := runtime.Sleep(ctx, topicPollInterval); err != nil {
 			return err
 		}
 		if _, err := r.findLate(ctx, a); err != nil {
@@ -144,15 +145,15 @@ func (r *reader) findLate(ctx context.Context, a *kadm.Client) (late []string, e
 		return nil, ignoreRetriable(err)
 	}
 	start := r.start
-	if start.kind == startEnd {
-		start.kind = startBeginning
+	if start.Kind == position.AtEnd {
+		start.Kind = position.AtBeginning
 	}
 	for _, name := range found {
 		if slices.Contains(r.topics, name) {
 			continue
 		}
-		now := NewSpan()
-		if err := r.flags.AddSpan(ctx, a, now, []string{name}, start); err != nil {
+		now := position.NewSpan()
+		if err := r.flags.rangeFrom(start).Resolve(ctx, a, now, name); err != nil {
 			if ignoreRetriable(err) != nil {
 				return late, err
 			}
@@ -164,8 +165,8 @@ func (r *reader) findLate(ctx context.Context, a *kadm.Client) (late []string, e
 		r.topics = append(slices.Clone(r.topics), name)
 		r.late = append(slices.Clone(r.late), name)
 		maps.Copy(r.span.Starts, now.Starts)
-		maps.Copy(r.span.lows, now.lows)
-		maps.Copy(r.span.ends, now.ends)
+		maps.Copy(r.span.Lows, now.Lows)
+		maps.Copy(r.span.Ends, now.Ends)
 		if r.flags.group == "" {
 			maps.Copy(r.positions, now.Starts)
 		}
@@ -192,7 +193,7 @@ func ignoreRetriable(err error) error {
 // be waited for any more.
 func (r *reader) watchTopics(ctx context.Context, c *kgo.Client, end context.CancelCauseFunc) {
 	a := kadm.NewClient(c)
-	for r.waits() && runtime.Sleep(ctx, topicsPause) == nil {
+	for r.waits() && runtime.Sleep(ctx, topicPollInterval) == nil {
 		late, err := r.findLate(ctx, a)
 		if err != nil && ctx.Err() == nil {
 			end(err)
@@ -237,7 +238,7 @@ func (r *reader) offsets(topics []string) map[string]map[int32]kgo.Offset {
 func (r *reader) fromBeginning(_ context.Context, fetched map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.start.kind != startEnd {
+	if r.start.Kind != position.AtEnd {
 		return fetched, nil
 	}
 	for _, topic := range r.late {

@@ -21,7 +21,7 @@ broker and may be used beside one.`,
   chronik dump segment chronik-data/replicas/s3/r1/p7/00000000000000000000.log`,
 		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,
 	}
-	cmd.AddCommand(newDumpWAL(), newDumpSegment())
+	cmd.AddCommand(newWAL(), newSegment())
 	return cmd
 }
 

@@ -14,7 +14,7 @@ import (
 	"chronik/wal/vfs"
 )
 
-func newDumpSegment() *cobra.Command {
+func newSegment() *cobra.Command {
 	var asJSON, records bool
 	cmd := &cobra.Command{
 		Use: "segment FILE", Short: "Print the record batches of a segment",

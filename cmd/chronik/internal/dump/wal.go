@@ -16,7 +16,7 @@ import (
 // walSubdir is where a node keeps its write-ahead log in its data directory.
 const walSubdir = "wal"
 
-func newDumpWAL() *cobra.Command {
+func newWAL() *cobra.Command {
 	var dataDir string
 	var asJSON, entries bool
 	cmd := &cobra.Command{

@@ -11,13 +11,13 @@ import (
 	"chronik/cmd/chronik/internal/cli"
 )
 
-type groupDeleteFlags struct {
+type deleteFlags struct {
 	cli.ClientFlags
 	cli.YesFlag
 }
 
-func newGroupDelete() *cobra.Command {
-	var f groupDeleteFlags
+func newDelete() *cobra.Command {
+	var f deleteFlags
 	cmd := &cobra.Command{
 		Use: "delete GROUP...", Short: "Delete groups and their committed offsets", Aliases: []string{"rm"},
 		Long: `Delete consumer groups and their committed offsets; they must have no members. On
@@ -35,7 +35,7 @@ the exit code is 0 only if all are gone.
 	return cmd
 }
 
-func (f *groupDeleteFlags) run(cmd *cobra.Command, names []string) error {
+func (f *deleteFlags) run(cmd *cobra.Command, names []string) error {
 	what := strings.Join(names, ", ")
 	if err := f.ConfirmDelete(cmd, what, what+" and all committed offsets"); err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 	"chronik/protocol/text"
 )
 
-func newGroupDescribe() *cobra.Command {
+func newDescribe() *cobra.Command {
 	var f cli.ClientFlags
 	cmd := &cobra.Command{
 		Use: "describe GROUP", Short: "Show a group's members, assignment and lag",

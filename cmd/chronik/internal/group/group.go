@@ -17,6 +17,6 @@ func Command() *cobra.Command {
   chronik group reset billing --topic orders --from-beginning`,
 		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,
 	}
-	cmd.AddCommand(newGroupList(), newGroupDescribe(), newGroupReset(), newGroupDelete())
+	cmd.AddCommand(newList(), newDescribe(), newReset(), newDelete())
 	return cmd
 }

@@ -18,7 +18,7 @@ type Info struct {
 	Coordinator  int32  `json:"coordinator"`
 }
 
-func newGroupList() *cobra.Command {
+func newList() *cobra.Command {
 	var f cli.ClientFlags
 	cmd := &cobra.Command{
 		Use: "list", Short: "List consumer groups", Aliases: []string{"ls"},

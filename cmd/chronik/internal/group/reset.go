@@ -12,18 +12,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"chronik/cmd/chronik/internal/cli"
-	"chronik/cmd/chronik/internal/consume"
+	"chronik/cmd/chronik/internal/position"
 )
 
-type groupResetFlags struct {
-	consume.ConsumeFlags // where to
-	topic                string
-	toEnd                bool
-	dryRun               bool
+type resetFlags struct {
+	cli.ClientFlags
+	position.StartFlags
+	partitions []int32
+	topic      string
+	toEnd      bool
+	dryRun     bool
 }
 
-func newGroupReset() *cobra.Command {
-	var f groupResetFlags
+func newReset() *cobra.Command {
+	var f resetFlags
 	cmd := &cobra.Command{
 		Use: "reset GROUP", Short: "Commit other offsets for a group",
 		Long: `Commit other offsets for a consumer group and one topic, so that it goes on from
@@ -48,7 +50,7 @@ group had not committed) and new.`,
 	fl.BoolVar(&f.toEnd, "to-end", false, "go on with the records that arrive from now on")
 	fl.Int64VarP(&f.Offset, "offset", "o", 0, "go on at this offset; -N is N records before the end")
 	fl.StringVarP(&f.FromTime, "from-time", "t", "", "go on at a time: RFC 3339, or a duration ago such as 10m")
-	fl.Int32SliceVarP(&f.Partitions, "partition", "p", nil, "only these partitions")
+	fl.Int32SliceVarP(&f.partitions, "partition", "p", nil, "only these partitions")
 	fl.BoolVar(&f.dryRun, "dry-run", false, "commit nothing, only show the offsets")
 	return cmd
 }
@@ -61,20 +63,20 @@ type resetOffset struct {
 	New       int64  `json:"new"`
 }
 
-func (f *groupResetFlags) run(cmd *cobra.Command, group string) error {
-	wheres := 0
+func (f *resetFlags) run(cmd *cobra.Command, group string) error {
+	targets := 0
 	for _, given := range []bool{f.FromBeginning, f.toEnd, f.HasOffset, f.FromTime != ""} {
 		if given {
-			wheres++
+			targets++
 		}
 	}
 	switch {
 	case f.topic == "":
 		return cli.Usagef("--topic is missing")
-	case wheres != 1:
+	case targets != 1:
 		return cli.Usagef("exactly one of --from-beginning, --to-end, --offset and --from-time must be given")
 	}
-	start, err := f.StartAt(time.Now())
+	start, err := f.Start(time.Now())
 	if err != nil {
 		return err
 	}
@@ -83,8 +85,9 @@ func (f *groupResetFlags) run(cmd *cobra.Command, group string) error {
 		if err != nil {
 			return err
 		}
-		span := consume.NewSpan()
-		if err := f.AddSpan(ctx, a, span, []string{f.topic}, start); err != nil {
+		span := position.NewSpan()
+		from := position.Range{Start: start, Partitions: f.partitions}
+		if err := from.Resolve(ctx, a, span, f.topic); err != nil {
 			return err
 		}
 		resets := []resetOffset{}
@@ -107,7 +110,7 @@ func (f *groupResetFlags) run(cmd *cobra.Command, group string) error {
 	})
 }
 
-func (f *groupResetFlags) print(cmd *cobra.Command, resets []resetOffset) error {
+func (f *resetFlags) print(cmd *cobra.Command, resets []resetOffset) error {
 	if f.JSON {
 		return cli.PrintJSON(cmd.OutOrStdout(), resets)
 	}

@@ -56,7 +56,7 @@ func (h *headersInput) UnmarshalJSON(raw []byte) error {
 		if err = errors.Join(err, d.Decode(&in.Value)); err != nil {
 			return err
 		}
-		if bytes.ContainsRune(in.Key, utf8.RuneError) && hasHalfCharacter(raw) {
+		if bytes.ContainsRune(in.Key, utf8.RuneError) && hasLoneSurrogate(raw) {
 			return errors.New(`a header has half a character (\ud800 to \udfff) without its other half`)
 		}
 		*h = append(*h, in)
@@ -146,7 +146,7 @@ func bytesOf(field string, raw json.RawMessage, encoding string) ([]byte, error)
 	}
 	switch encoding {
 	case "":
-		if strings.ContainsRune(s, utf8.RuneError) && hasHalfCharacter(raw) {
+		if strings.ContainsRune(s, utf8.RuneError) && hasLoneSurrogate(raw) {
 			return nil, fmt.Errorf(`%s has half a character (\ud800 to \udfff) without its other half`, field)
 		}
 		return []byte(s), nil
@@ -160,9 +160,9 @@ func bytesOf(field string, raw json.RawMessage, encoding string) ([]byte, error)
 	return nil, fmt.Errorf(`%s_encoding %q is not known: leave it out for text, or write "base64"`, field, encoding)
 }
 
-// hasHalfCharacter tells if a JSON string has an escape that is no character: the decoder
+// hasLoneSurrogate tells if a JSON string has an escape that is no character: the decoder
 // puts another one in its place and says nothing.
-func hasHalfCharacter(raw []byte) bool {
+func hasLoneSurrogate(raw []byte) bool {
 	unit := func(at int) uint64 {
 		if at+6 > len(raw) || raw[at] != '\\' || raw[at+1] != 'u' {
 			return 0

@@ -225,14 +225,14 @@ func (f *produceFlags) run(cmd *cobra.Command, topic string) error {
 	if err != nil {
 		return err
 	}
-	spread := newSpread()
-	c, err := f.Connect(cmd.Context(), append(opts, kgo.RecordPartitioner(spread))...)
+	byRecord := newPartitioner()
+	c, err := f.Connect(cmd.Context(), append(opts, kgo.RecordPartitioner(byRecord))...)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	p := newProducer(c, newProgress(cmd.ErrOrStderr(), cli.OnTerminal(cmd.InOrStdin())), topic, f.acks != "0")
-	p.spread = spread
+	p.partitioner = byRecord
 	if f.txn.id != "" {
 		if err := cli.RequireTransactions(cmd.Context(), c); err != nil {
 			return err
@@ -240,7 +240,7 @@ func (f *produceFlags) run(cmd *cobra.Command, topic string) error {
 		p.txn, p.sum.Transactions, p.sum.Aborted = &f.txn, new(int64), new(int64)
 	}
 	if f.input == inputJSON {
-		p.retried = f.deliveryTimeout
+		p.deliveryTimeout = f.deliveryTimeout
 	}
 	in := newLineReader(cmd.InOrStdin(), f.lineBytes())
 	ctx, stop := cli.UntilSignal(cmd.Context())

@@ -19,22 +19,22 @@ import (
 
 // producer hands records to a client and counts their outcomes.
 type producer struct {
-	client *kgo.Client
-	bar    *progressbar.ProgressBar
-	acks   bool    // the broker tells offsets
-	spread *spread // nil if no record names its partition
+	client      *kgo.Client
+	bar         *progressbar.ProgressBar
+	acks        bool         // the broker tells offsets
+	partitioner *partitioner // nil if no record names its partition
 
 	txn *txnWriter // nil: records count for themselves
 
-	retried  time.Duration   // how long a record is, 0 if the client knows
-	delivery context.Context //nolint:containedctx // see until, guarded by gate
-	begun    time.Time       // of delivery, guarded by gate
+	deliveryTimeout time.Duration   // how long a record is, 0 if the client knows
+	delivery        context.Context //nolint:containedctx // see until, guarded by gate
+	begun           time.Time       // of delivery, guarded by gate
 
-	failed chan struct{} // closed at the first failure
-	gate   sync.Mutex    // held while a record is handed to the client
-	handed int64         // records, guarded by gate
-	last   int64         // the line of the last one, guarded by gate
-	ended  bool          // the input is read to its end, guarded by gate
+	failed    chan struct{} // closed at the first failure
+	gate      sync.Mutex    // held while a record is handed to the client
+	submitted int64         // records, guarded by gate
+	last      int64         // the line of the last one, guarded by gate
+	ended     bool          // the input is read to its end, guarded by gate
 
 	mu    sync.Mutex
 	sum   Summary
@@ -125,7 +125,7 @@ func (p *producer) read(reading, delivery context.Context, next func() (*kgo.Rec
 		if err != nil {
 			return err
 		}
-		if ok, err := p.hand(reading, delivery, r, line); !ok {
+		if ok, err := p.submit(reading, delivery, r, line); !ok {
 			return err
 		}
 	}
@@ -133,7 +133,7 @@ func (p *producer) read(reading, delivery context.Context, next func() (*kgo.Rec
 
 // hand gives the client a record as long as reading has not ended. It waits
 // for room.
-func (p *producer) hand(reading, delivery context.Context, r *kgo.Record, line int64) (ok bool, err error) {
+func (p *producer) submit(reading, delivery context.Context, r *kgo.Record, line int64) (ok bool, err error) {
 	p.gate.Lock()
 	defer p.gate.Unlock()
 	if reading.Err() != nil {
@@ -142,12 +142,12 @@ func (p *producer) hand(reading, delivery context.Context, r *kgo.Record, line i
 	if err := p.begin(); err != nil {
 		return false, err
 	}
-	p.handed++
+	p.submitted++
 	p.last = line
 	p.mu.Lock()
 	number := p.open.add(line)
 	p.mu.Unlock()
-	p.client.Produce(p.until(delivery), r, func(r *kgo.Record, err error) { p.done(r, number, line, err) })
+	p.client.Produce(p.deliveryContext(delivery), r, func(r *kgo.Record, err error) { p.done(r, number, line, err) })
 	if p.txn == nil {
 		return true, nil
 	}
@@ -158,12 +158,12 @@ func (p *producer) hand(reading, delivery context.Context, r *kgo.Record, line i
 
 // until returns the context of the next record: how long it is retried. The client itself counts
 // from a record's timestamp on, which may be old. One context serves all records of a second.
-func (p *producer) until(delivery context.Context) context.Context {
-	if p.retried == 0 {
+func (p *producer) deliveryContext(delivery context.Context) context.Context {
+	if p.deliveryTimeout == 0 {
 		return delivery
 	}
 	if now := time.Now(); p.delivery == nil || now.Sub(p.begun) > time.Second {
-		ctx, cancel := context.WithTimeout(delivery, p.retried)
+		ctx, cancel := context.WithTimeout(delivery, p.deliveryTimeout)
 		context.AfterFunc(delivery, cancel)
 		p.delivery, p.begun = ctx, now
 	}
@@ -209,7 +209,7 @@ func (p *producer) nextLine() int64 {
 func (p *producer) unknown() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.handed - p.sum.Acknowledged - p.sum.Failed
+	return p.submitted - p.sum.Acknowledged - p.sum.Failed
 }
 
 // done is called by the client for each record, by one goroutine at a time.
@@ -221,10 +221,10 @@ func (p *producer) done(r *kgo.Record, number, line int64, err error) {
 	}
 	if err != nil {
 		if errors.Is(err, context.DeadlineExceeded) {
-			err = fmt.Errorf("no broker has acknowledged it within %v (see --delivery-timeout)", p.retried)
+			err = fmt.Errorf("no broker has acknowledged it within %v (see --delivery-timeout)", p.deliveryTimeout)
 		}
-		if p.spread != nil && p.spread.missing(r) != nil {
-			err = p.spread.missing(r)
+		if p.partitioner != nil && p.partitioner.missing(r) != nil {
+			err = p.partitioner.missing(r)
 		}
 		p.sum.Failed++
 		if p.first == nil {

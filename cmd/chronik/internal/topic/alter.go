@@ -13,7 +13,7 @@ import (
 	"chronik/protocol/text"
 )
 
-type topicAlterFlags struct {
+type alterFlags struct {
 	cli.ClientFlags
 	partitions int32
 	configs    []string
@@ -21,8 +21,8 @@ type topicAlterFlags struct {
 	dryRun     bool
 }
 
-func newTopicAlter() *cobra.Command {
-	var f topicAlterFlags
+func newAlter() *cobra.Command {
+	var f alterFlags
 	cmd := &cobra.Command{
 		Use: "alter NAME", Short: "Change a topic's configs, or give it more partitions",
 		Long: `Change a topic's configs, or give it more partitions. Configs change together or
@@ -53,7 +53,7 @@ type topicChange struct {
 	DryRun     bool              `json:"dry_run"`
 }
 
-func (f *topicAlterFlags) run(cmd *cobra.Command, name string) error {
+func (f *alterFlags) run(cmd *cobra.Command, name string) error {
 	configs, err := cli.ParseTopicConfigs("--config", f.configs)
 	if err != nil {
 		return err
@@ -93,7 +93,7 @@ func (f *topicAlterFlags) run(cmd *cobra.Command, name string) error {
 	})
 }
 
-func (f *topicAlterFlags) alterConfigs(ctx context.Context, a *kadm.Client, name string, ops []kadm.AlterConfig) error {
+func (f *alterFlags) alterConfigs(ctx context.Context, a *kadm.Client, name string, ops []kadm.AlterConfig) error {
 	if len(ops) == 0 {
 		return nil
 	}
@@ -119,7 +119,7 @@ func (f *topicAlterFlags) alterConfigs(ctx context.Context, a *kadm.Client, name
 }
 
 // checkUnset refuses keys that topics do not have: brokers take resetting them for done.
-func (f *topicAlterFlags) checkUnset(ctx context.Context, a *kadm.Client, name string) error {
+func (f *alterFlags) checkUnset(ctx context.Context, a *kadm.Client, name string) error {
 	if len(f.unset) == 0 {
 		return nil
 	}
@@ -135,7 +135,7 @@ func (f *topicAlterFlags) checkUnset(ctx context.Context, a *kadm.Client, name s
 	return nil
 }
 
-func (f *topicAlterFlags) grow(ctx context.Context, a *kadm.Client, name string) error {
+func (f *alterFlags) grow(ctx context.Context, a *kadm.Client, name string) error {
 	update := a.UpdatePartitions
 	if f.dryRun {
 		update = a.ValidateUpdatePartitions

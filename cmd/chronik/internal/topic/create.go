@@ -10,15 +10,15 @@ import (
 	"chronik/protocol/text"
 )
 
-type topicCreateFlags struct {
+type createFlags struct {
 	cli.ClientFlags
 	partitions        int32
 	replicationFactor int16
 	configs           []string
 }
 
-func newTopicCreate() *cobra.Command {
-	var f topicCreateFlags
+func newCreate() *cobra.Command {
+	var f createFlags
 	cmd := &cobra.Command{
 		Use: "create NAME", Short: "Create a topic",
 		Long: `Create a topic. A partition count or replication factor that is not given is
@@ -39,7 +39,7 @@ replicas: with two, each write would need both, and stop when one restarts.
 	return cmd
 }
 
-func (f *topicCreateFlags) run(cmd *cobra.Command, name string) error {
+func (f *createFlags) run(cmd *cobra.Command, name string) error {
 	configs, err := cli.ParseTopicConfigs("--config", f.configs)
 	if err != nil {
 		return err

@@ -11,13 +11,13 @@ import (
 	"chronik/cmd/chronik/internal/cli"
 )
 
-type topicDeleteFlags struct {
+type deleteFlags struct {
 	cli.ClientFlags
 	cli.YesFlag
 }
 
-func newTopicDelete() *cobra.Command {
-	var f topicDeleteFlags
+func newDelete() *cobra.Command {
+	var f deleteFlags
 	cmd := &cobra.Command{
 		Use: "delete NAME...", Short: "Delete topics and all their records", Aliases: []string{"rm"},
 		Long: `Delete topics and all their records. On a terminal it asks first; elsewhere it
@@ -34,7 +34,7 @@ needs --yes. Every topic is tried, and the exit code is 0 only if all are gone.
 	return cmd
 }
 
-func (f *topicDeleteFlags) run(cmd *cobra.Command, names []string) error {
+func (f *deleteFlags) run(cmd *cobra.Command, names []string) error {
 	what := strings.Join(names, ", ")
 	if err := f.ConfirmDelete(cmd, what, what+" and all records"); err != nil {
 		return err

@@ -20,7 +20,7 @@ import (
 	"chronik/protocol/text"
 )
 
-func newTopicDescribe() *cobra.Command {
+func newDescribe() *cobra.Command {
 	var f cli.ClientFlags
 	var all bool
 	cmd := &cobra.Command{

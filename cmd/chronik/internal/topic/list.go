@@ -10,7 +10,7 @@ import (
 	"chronik/cmd/chronik/internal/cli"
 )
 
-func newTopicList() *cobra.Command {
+func newList() *cobra.Command {
 	var f cli.ClientFlags
 	var internal bool
 	cmd := &cobra.Command{
@@ -42,7 +42,7 @@ func listTopics(ctx context.Context, cmd *cobra.Command, a *kadm.Client, interna
 	infos := []Info{}
 	for _, t := range topics.Sorted() {
 		if internal || !t.IsInternal {
-			infos = append(infos, topicInfoOf(&t))
+			infos = append(infos, infoOf(&t))
 		}
 	}
 	if asJSON {

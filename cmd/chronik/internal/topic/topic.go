@@ -20,7 +20,7 @@ func Command() *cobra.Command {
   chronik topic delete orders`,
 		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,
 	}
-	cmd.AddCommand(newTopicCreate(), newTopicList(), newTopicDescribe(), newTopicAlter(), newTopicTrim(), newTopicDelete())
+	cmd.AddCommand(newCreate(), newList(), newDescribe(), newAlter(), newTrim(), newDelete())
 	return cmd
 }
 
@@ -33,7 +33,7 @@ type Info struct {
 	Internal          bool   `json:"internal"`
 }
 
-func topicInfoOf(t *kadm.TopicDetail) Info {
+func infoOf(t *kadm.TopicDetail) Info {
 	return Info{
 		Name: t.Topic, ID: cli.TopicID(t.ID), Partitions: len(t.Partitions),
 		ReplicationFactor: t.Partitions.NumReplicas(), Internal: t.IsInternal,

@@ -13,15 +13,15 @@ import (
 	"chronik/protocol/text"
 )
 
-type topicTrimFlags struct {
+type trimFlags struct {
 	cli.ClientFlags
 	partition int32
 	before    int64
 	cli.YesFlag
 }
 
-func newTopicTrim() *cobra.Command {
-	var f topicTrimFlags
+func newTrim() *cobra.Command {
+	var f trimFlags
 	cmd := &cobra.Command{
 		Use: "trim NAME", Short: "Delete a topic's oldest records",
 		Long: `Delete a topic's oldest records: those before an offset of one partition, or all
@@ -47,7 +47,7 @@ type trimmedPartition struct {
 	LogStartOffset int64 `json:"log_start_offset"`
 }
 
-func (f *topicTrimFlags) run(cmd *cobra.Command, name string) error {
+func (f *trimFlags) run(cmd *cobra.Command, name string) error {
 	one := cmd.Flags().Changed("partition")
 	if one != cmd.Flags().Changed("before") {
 		return cli.Usagef("--partition and --before belong together")
@@ -80,7 +80,7 @@ func (f *topicTrimFlags) run(cmd *cobra.Command, name string) error {
 }
 
 // offsets returns before which offset of which partition records go.
-func (f *topicTrimFlags) offsets(ctx context.Context, a *kadm.Client, name string, one bool) (kadm.Offsets, error) {
+func (f *trimFlags) offsets(ctx context.Context, a *kadm.Client, name string, one bool) (kadm.Offsets, error) {
 	topics, err := a.ListTopics(ctx, name)
 	if err != nil {
 		return nil, cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToDelete, name)), "")
@@ -103,7 +103,7 @@ func (f *topicTrimFlags) offsets(ctx context.Context, a *kadm.Client, name strin
 	return offsets, nil
 }
 
-func (f *topicTrimFlags) print(cmd *cobra.Command, name string, res kadm.DeleteRecordsResponses) error {
+func (f *trimFlags) print(cmd *cobra.Command, name string, res kadm.DeleteRecordsResponses) error {
 	out := []trimmedPartition{}
 	var errs []error
 	for _, r := range res.Sorted() {

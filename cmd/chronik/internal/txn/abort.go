@@ -21,7 +21,7 @@ import (
 // txnPause is the time between two looks at a transaction that is ending.
 const txnPause = 50 * time.Millisecond
 
-type txnAbortFlags struct {
+type abortFlags struct {
 	cli.ClientFlags
 	cli.YesFlag
 	topic     string
@@ -37,8 +37,8 @@ type abortedTxn struct {
 	FirstOffset *int64                `json:"first_offset"` // of a hanging one
 }
 
-func newTxnAbort() *cobra.Command {
-	var f txnAbortFlags
+func newAbort() *cobra.Command {
+	var f abortFlags
 	cmd := &cobra.Command{
 		Use: "abort [ID]", Short: "End an open transaction, or one that hangs in a partition",
 		Long: `Abort the open transaction of a transactional id in all its partitions. Its producer
@@ -78,7 +78,7 @@ partitions (topic, partitions) and first_offset (null unless it hung).`,
 	return cmd
 }
 
-func (f *txnAbortFlags) run(cmd *cobra.Command, ids []string) error {
+func (f *abortFlags) run(cmd *cobra.Command, ids []string) error {
 	what := fmt.Sprintf("the transaction of producer %d in %s-%d", f.producer, f.topic, f.partition)
 	if len(ids) > 0 {
 		what = "the open transaction of " + ids[0]
@@ -157,7 +157,7 @@ func abortTxn(ctx context.Context, c *kgo.Client, id string) (*abortedTxn, error
 }
 
 // abortHanging writes the marker that ends a transaction in one partition.
-func (f *txnAbortFlags) abortHanging(ctx context.Context, a *kadm.Client) (*abortedTxn, error) {
+func (f *abortFlags) abortHanging(ctx context.Context, a *kadm.Client) (*abortedTxn, error) {
 	where := kadm.TopicsSet{}
 	where.Add(f.topic, f.partition)
 	described, err := cli.RetryDial(ctx, func() (kadm.DescribedProducersTopics, error) { return a.DescribeProducers(ctx, where) })

@@ -30,7 +30,7 @@ type txnWrites struct {
 	LastWrite   *time.Time `json:"last_write"`
 }
 
-func newTxnDescribe() *cobra.Command {
+func newDescribe() *cobra.Command {
 	var f cli.ClientFlags
 	cmd := &cobra.Command{
 		Use: "describe ID", Short: "Show who has a transactional id and what its transaction holds",
@@ -81,7 +81,7 @@ func describeTxn(ctx context.Context, a *kadm.Client, id string) (*Info, error) 
 	if err != nil {
 		return nil, fmt.Errorf("transactional id %q: %w", id, cli.KafkaError(cli.Denied(err, cli.OnTxn(cli.ToDescribe, id)), ""))
 	}
-	t := txnInfoOf(&d)
+	t := infoOf(&d)
 	return &t, nil
 }
 

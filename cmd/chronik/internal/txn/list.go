@@ -11,15 +11,15 @@ import (
 	"chronik/cmd/chronik/internal/cli"
 )
 
-type txnListFlags struct {
+type listFlags struct {
 	cli.ClientFlags
 	open      bool
 	longer    time.Duration
 	producers []int64
 }
 
-func newTxnList() *cobra.Command {
-	var f txnListFlags
+func newList() *cobra.Command {
+	var f listFlags
 	cmd := &cobra.Command{
 		Use: "list", Short: "List transactional ids", Aliases: []string{"ls"},
 		Long: `List transactional ids with their states: who has them, and since when the last
@@ -44,7 +44,7 @@ since (null if no transaction is open) and partitions (topic, partitions).`,
 	return cmd
 }
 
-func (f *txnListFlags) run(ctx context.Context, cmd *cobra.Command, a *kadm.Client) error {
+func (f *listFlags) run(ctx context.Context, cmd *cobra.Command, a *kadm.Client) error {
 	var states []string
 	if f.open || f.longer > 0 {
 		states = []string{cli.TxnOngoing, cli.TxnPrepareCommit, cli.TxnPrepareAbort}
@@ -83,7 +83,7 @@ func listTxns(ctx context.Context, a *kadm.Client, producers []int64, states []s
 	var out []Info
 	for _, d := range described.Sorted() {
 		if d.Err == nil { // else it was forgotten since
-			out = append(out, txnInfoOf(&d))
+			out = append(out, infoOf(&d))
 		}
 	}
 	return out, nil

@@ -19,7 +19,7 @@ func Command() *cobra.Command {
   chronik txn abort billing-1`,
 		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,
 	}
-	cmd.AddCommand(newTxnList(), newTxnDescribe(), newTxnAbort())
+	cmd.AddCommand(newList(), newDescribe(), newAbort())
 	return cmd
 }
 
@@ -35,7 +35,7 @@ type Info struct {
 	Partitions    []cli.TopicPartitions `json:"partitions"`
 }
 
-func txnInfoOf(d *kadm.DescribedTransaction) Info {
+func infoOf(d *kadm.DescribedTransaction) Info {
 	t := Info{
 		ID: d.TxnID, State: d.State, ProducerID: d.ProducerID, ProducerEpoch: d.ProducerEpoch,
 		Coordinator: d.Coordinator, TimeoutMs: d.TimeoutMillis, Partitions: partitionsOf(d.Topics),

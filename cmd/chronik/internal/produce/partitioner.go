@@ -13,42 +13,42 @@ import (
 // as clients do by default.
 const spreadBytes = 64 << 10
 
-// spread sends records to the partition that they name, and those with a negative one where
+// partitioner sends records to the partition that they name, and those with a negative one where
 // clients do by default: to that of their key, or to any.
-type spread struct {
+type partitioner struct {
 	byKey kgo.Partitioner
 	has   atomic.Int32 // partitions, once a record names one that is not there
 }
 
-func newSpread() *spread {
-	return &spread{byKey: kgo.UniformBytesPartitioner(spreadBytes, true, true, nil)}
+func newPartitioner() *partitioner {
+	return &partitioner{byKey: kgo.UniformBytesPartitioner(spreadBytes, true, true, nil)}
 }
 
 // ForTopic implements kgo.Partitioner.
-func (s *spread) ForTopic(topic string) kgo.TopicPartitioner {
-	return &topicSpread{TopicBackupPartitioner: s.byKey.ForTopic(topic).(kgo.TopicBackupPartitioner), has: &s.has} //nolint:forcetypeassert // it is one
+func (s *partitioner) ForTopic(topic string) kgo.TopicPartitioner {
+	return &topicPartitioner{TopicBackupPartitioner: s.byKey.ForTopic(topic).(kgo.TopicBackupPartitioner), has: &s.has} //nolint:forcetypeassert // it is one
 }
 
 // missing says that the partition which a record names is not there, if that is so.
-func (s *spread) missing(r *kgo.Record) error {
+func (s *partitioner) missing(r *kgo.Record) error {
 	if n := s.has.Load(); n > 0 && r.Partition >= n {
 		return fmt.Errorf("there is no partition %d, the topic has %s", r.Partition, cli.Count(int(n), "partition"))
 	}
 	return nil
 }
 
-type topicSpread struct {
+type topicPartitioner struct {
 	kgo.TopicBackupPartitioner
 	has *atomic.Int32
 }
 
 // RequiresConsistency implements kgo.TopicPartitioner.
-func (t *topicSpread) RequiresConsistency(r *kgo.Record) bool {
+func (t *topicPartitioner) RequiresConsistency(r *kgo.Record) bool {
 	return r.Partition >= 0 || t.TopicBackupPartitioner.RequiresConsistency(r)
 }
 
 // PartitionByBackup implements kgo.TopicBackupPartitioner.
-func (t *topicSpread) PartitionByBackup(r *kgo.Record, n int, load kgo.TopicBackupIter) int {
+func (t *topicPartitioner) PartitionByBackup(r *kgo.Record, n int, load kgo.TopicBackupIter) int {
 	if r.Partition < 0 {
 		return t.TopicBackupPartitioner.PartitionByBackup(r, n, load)
 	}

@@ -1,4 +1,4 @@
-package consume
+package position
 
 import (
 	"context"
@@ -12,25 +12,32 @@ import (
 	"chronik/cmd/chronik/internal/cli"
 )
 
-// span is what is to be read: for each partition the first offset, where its log begins, and
+// Span is what is to be read: for each partition the first offset, where its log begins, and
 // the offset to stop at.
-type span struct {
-	Starts, lows, ends map[cli.PartitionKey]int64
+type Span struct {
+	Starts, Lows, Ends map[cli.PartitionKey]int64
 }
 
-func NewSpan() *span {
-	return &span{Starts: make(map[cli.PartitionKey]int64), lows: make(map[cli.PartitionKey]int64), ends: make(map[cli.PartitionKey]int64)}
+// NewSpan returns an empty span.
+func NewSpan() *Span {
+	return &Span{Starts: make(map[cli.PartitionKey]int64), Lows: make(map[cli.PartitionKey]int64), Ends: make(map[cli.PartitionKey]int64)}
 }
 
-// AddSpan asks the cluster for the partitions of topics and resolves start and the end in
-// each of them.
-func (f *ConsumeFlags) AddSpan(ctx context.Context, a *kadm.Client, s *span, topics []string, start startPoint) error {
+// Range selects the records between two points.
+type Range struct {
+	Start, End    Point
+	Partitions    []int32 // empty: all
+	ReadCommitted bool    // the end is the last stable offset
+}
+
+// Resolve looks up the offsets of the range in the partitions of topics and adds them to s.
+func (r Range) Resolve(ctx context.Context, a *kadm.Client, s *Span, topics ...string) error {
 	details, err := a.ListTopicsWithInternal(ctx, topics...)
 	if err != nil {
 		return cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToRead, topics...)), "")
 	}
 	list := a.ListEndOffsets
-	if f.readCommitted {
+	if r.ReadCommitted {
 		list = a.ListCommittedOffsets
 	}
 	highs, err := list(ctx, topics...)
@@ -42,18 +49,18 @@ func (f *ConsumeFlags) AddSpan(ctx context.Context, a *kadm.Client, s *span, top
 		return cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToRead, topics...)), "")
 	}
 	// at returns the offsets that a time stands for.
-	at := func(p startPoint) (kadm.ListedOffsets, error) {
-		if p.kind != startTime {
+	at := func(p Point) (kadm.ListedOffsets, error) {
+		if p.Kind != AtTime {
 			return highs, nil
 		}
-		times, err := a.ListOffsetsAfterMilli(ctx, p.milli, topics...)
+		times, err := a.ListOffsetsAfterMilli(ctx, p.Milli, topics...)
 		return times, cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToRead, topics...)), "")
 	}
-	starts, err := at(start)
+	starts, err := at(r.Start)
 	if err != nil {
 		return err
 	}
-	ends, err := at(startPoint(f.end))
+	ends, err := at(r.End)
 	if err != nil {
 		return err
 	}
@@ -62,7 +69,7 @@ func (f *ConsumeFlags) AddSpan(ctx context.Context, a *kadm.Client, s *span, top
 		if t.Err != nil {
 			return cli.TopicError(topic, cli.Denied(t.Err, cli.OnTopic(cli.ToRead, topic)), "")
 		}
-		partitions := f.Partitions
+		partitions := r.Partitions
 		if len(partitions) == 0 {
 			partitions = slices.Sorted(maps.Keys(t.Partitions))
 		}
@@ -77,8 +84,8 @@ func (f *ConsumeFlags) AddSpan(ctx context.Context, a *kadm.Client, s *span, top
 			err := errors.Join(lowErr, highErr, firstErr, lastErr)
 			key := cli.PartitionKey{Topic: topic, Partition: p}
 			if err == nil {
-				s.lows[key], s.ends[key] = low, f.end.stop(low, high, last)
-				s.Starts[key], err = start.resolve(low, high, first)
+				s.Lows[key], s.Ends[key] = low, r.End.stop(low, high, last)
+				s.Starts[key], err = r.Start.resolve(low, high, first)
 			}
 			if err != nil {
 				return fmt.Errorf("%v: %w", key, err)
@@ -89,9 +96,9 @@ func (f *ConsumeFlags) AddSpan(ctx context.Context, a *kadm.Client, s *span, top
 }
 
 // done tells if positions, a part of the partitions, are all at the end.
-func (s *span) done(positions map[cli.PartitionKey]int64) bool {
+func (s *Span) Done(positions map[cli.PartitionKey]int64) bool {
 	for p, at := range positions {
-		if at < s.ends[p] {
+		if at < s.Ends[p] {
 			return false
 		}
 	}

@@ -1,0 +1,114 @@
+// Package position resolves positions in a partition, such as its beginning, its end, an offset or a
+// time, to offsets. "chronik consume" and "chronik group reset" use it.
+package position
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"chronik/cmd/chronik/internal/cli"
+	"chronik/protocol/text"
+)
+
+// Point is a position in a partition. The zero value is the end.
+type Point struct {
+	Kind   Kind
+	Offset int64 // for AtOffset; a negative value counts back from the end
+	Milli  int64 // for AtTime, in milliseconds since 1970
+}
+
+// Kind selects how a [Point] is given.
+type Kind int
+
+// The kinds of points.
+const (
+	AtEnd Kind = iota
+	AtBeginning
+	AtOffset
+	AtTime
+)
+
+// StartFlags are the values of --from-beginning, --offset and --from-time.
+type StartFlags struct {
+	FromBeginning, HasOffset bool
+	Offset                   int64
+	FromTime                 string
+}
+
+// Start returns the point that the flags name, or the end if none is set.
+func (f *StartFlags) Start(now time.Time) (Point, error) {
+	switch {
+	case f.HasOffset:
+		return Point{Kind: AtOffset, Offset: f.Offset}, nil
+	case f.FromTime != "":
+		t, err := ParseTime("--from-time", f.FromTime, now)
+		return Point{Kind: AtTime, Milli: t.UnixMilli()}, err
+	case f.FromBeginning:
+		return Point{Kind: AtBeginning}, nil
+	}
+	return Point{Kind: AtEnd}, nil
+}
+
+// stop returns the offset to stop at in a partition whose log holds [low, high). It may be one
+// that is still to come.
+func (p Point) stop(low, high, byTime int64) int64 {
+	switch {
+	case p.Kind == AtTime:
+		return byTime
+	case p.Kind != AtOffset:
+		return high
+	case p.Offset < 0:
+		return max(low, high+p.Offset)
+	}
+	return p.Offset
+}
+
+// ParseTime reads a flag's time, or a duration before now.
+func ParseTime(flag, s string, now time.Time) (time.Time, error) {
+	if t, err := time.Parse(time.RFC3339, s); err == nil {
+		return t, nil
+	}
+	if t, err := time.ParseInLocation(time.DateOnly, s, time.Local); err == nil {
+		return t, nil
+	}
+	if d, err := text.Duration(s); err == nil && d >= 0 {
+		return now.Add(-d), nil
+	}
+	return time.Time{}, cli.Usagef("%s %q is neither a time like 2026-01-31T08:00:00Z nor a duration ago like 10m or 36h", flag, s)
+}
+
+// offset returns what a group begins with where it has not committed.
+func (p Point) ResetOffset() kgo.Offset {
+	switch p.Kind {
+	case AtBeginning:
+		return kgo.NewOffset().AtStart()
+	case AtTime:
+		return kgo.NewOffset().AfterMilli(p.Milli)
+	case AtEnd, AtOffset:
+	}
+	return kgo.NewOffset().AtEnd()
+}
+
+// resolve returns the offset in a partition whose log holds [low, high).
+// byTime is the first offset at or after the asked time.
+func (p Point) resolve(low, high, byTime int64) (int64, error) {
+	switch p.Kind {
+	case AtBeginning:
+		return low, nil
+	case AtTime:
+		return byTime, nil
+	case AtOffset:
+		if p.Offset < 0 {
+			return max(low, high+p.Offset), nil
+		}
+		if p.Offset < low || p.Offset > high {
+			return 0, fmt.Errorf("offset %d is out of range: the log holds offsets from %d up to, not including, %d",
+				p.Offset, low, high)
+		}
+		return p.Offset, nil
+	case AtEnd:
+	}
+	return high, nil
+}

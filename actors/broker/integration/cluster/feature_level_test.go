@@ -72,7 +72,7 @@ func TestTwoLevelsLiveTogetherAndOlderProgramsAreRefused(t *testing.T) {
 		require.EqualValues(t, 1, final)
 	}
 	upgrade := adminapi.Change{Action: adminapi.ActionUpgrade}
-	require.Contains(t, brokertest.RejectedChange(ctx, t, c.Nodes[2], upgrade), "the cluster stays at level 1: node ")
+	require.Contains(t, brokertest.RejectedChange(ctx, t, c.Nodes[2], upgrade), "the cluster stays at feature level 1: node ")
 
 	// One after the other gets the newer program.
 	for i := range 2 {

@@ -60,7 +60,7 @@ func TestLostMajorityNamesTheWayOut(t *testing.T) {
 	var said string
 	brokertest.Eventually(t, func() bool {
 		said = strings.Join(brokertest.Status(ctx, t, c.Nodes[0]).Problems, "\n")
-		return strings.Contains(said, "take no records until node 2 runs again")
+		return strings.Contains(said, "reject writes until node 2 runs again")
 	})
 	c.Stop(0)
 	command := regexp.MustCompile(`run chronik (.*) and start it again`).FindStringSubmatch(said)

@@ -211,5 +211,5 @@ func TestNodeServesBesideALostShard(t *testing.T) {
 	c.Stop(2)
 	c.Restart(0)
 	require.NoError(t, brokertest.Client(t, c.Nodes[0]).ProduceSync(ctx, &kgo.Record{Topic: "own", Value: []byte("v")}).FirstErr())
-	require.Contains(t, brokertest.AwaitReady(t, c.Nodes[0]), "most of their voters are away")
+	require.Contains(t, brokertest.AwaitReady(t, c.Nodes[0]), "most of their voters are down")
 }

@@ -216,7 +216,7 @@ func TestR5DivergedReplicaGoesOffline(t *testing.T) {
 			produce(cl)
 			return brokertest.Metric(t, c.Nodes[leader], "chronik_storage_diverged_replicas") == 1
 		})
-		require.Contains(t, brokertest.AwaitReady(t, c.Nodes[leader]), "has another state than a majority of the others")
+		require.Contains(t, brokertest.AwaitReady(t, c.Nodes[leader]), "has diverged from the majority")
 		for i, b := range c.Nodes {
 			brokertest.Eventually(t, func() bool {
 				p := brokertest.PartitionsAt(ctx, t, cl, b.NodeID(), "t")[0]

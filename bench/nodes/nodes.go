@@ -1,5 +1,5 @@
-// Package nodes runs Chronik nodes on loopback for a benchmark, from a binary
-// and on directories of their own, and removes them afterwards.
+// Package nodes runs a disposable Chronik cluster for a benchmark. It adds to [process.Cluster] a
+// temporary data directory, start-up timing and the process IDs to monitor.
 package nodes
 
 import (
@@ -7,9 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,43 +20,30 @@ const (
 	stopLimit  = 20 * time.Second
 )
 
-// Options say what is started.
+// Options configure the cluster.
 type Options struct {
-	// Binary is the program.
+	// Binary is the path of the chronik binary.
 	Binary string
 	// Nodes is 1, 3 or 5.
 	Nodes int
-	// Dir is where the data goes; empty: the system's temporary directory. A
-	// directory of its own is made in it, and removed by Close.
+	// Dir is the parent of the data directory, which Close removes. Default: the system's
+	// temporary directory.
 	Dir string
-	// Flags are further flags of start.
+	// Flags are additional flags of "chronik start".
 	Flags []string
 }
 
-// Cluster is the nodes of one cluster. Pids may be called from any goroutine,
-// the other methods from one at a time.
+// Cluster is a running cluster. Only Pids is safe for concurrent use.
 type Cluster struct {
-	opts  Options
+	nodes *process.Cluster
 	dir   string
-	ctx   context.Context //nolint:containedctx // the processes live as long as it
-	stop  context.CancelFunc
-	nodes []*node
 	took  time.Duration
 
 	mu   sync.Mutex
 	pids []int
 }
 
-type node struct {
-	flags   []string
-	process *process.Node
-	id      int32
-}
-
-// listeners of a node.
-var listeners = []string{"kafka", "admin", "raft", "gossip"}
-
-// Start starts the nodes and waits until all serve.
+// Start starts the nodes and waits until all are ready.
 func Start(ctx context.Context, opts Options) (*Cluster, error) {
 	if opts.Nodes != 1 && opts.Nodes != 3 && opts.Nodes != 5 {
 		return nil, fmt.Errorf("a new cluster has 1, 3 or 5 nodes, not %d", opts.Nodes)
@@ -67,160 +52,72 @@ func Start(ctx context.Context, opts Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{opts: opts, dir: dir}
-	// What was written or removed just before, such as the data of an earlier run,
-	// would slow the nodes' first fsyncs: disks discard freed blocks later.
+	// The nodes outlive an interrupted run, so that Close can shut them down gracefully.
+	nodes, err := process.NewCluster(context.WithoutCancel(ctx), process.ClusterOptions{
+		Binary: opts.Binary, Dir: dir, Nodes: opts.Nodes, Flags: append([]string{"--log-level", "warn"}, opts.Flags...),
+	})
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	// Recent writes and deletions, such as those of an earlier run, would slow the first fsyncs,
+	// because disks discard freed blocks lazily.
 	machine.Sync()
-	// The processes outlive an interrupted run until Close has stopped them.
-	c.ctx, c.stop = context.WithCancel(context.WithoutCancel(ctx))
-	if err := c.start(ctx); err != nil {
+	c := &Cluster{nodes: nodes, dir: dir}
+	if err := c.Restart(ctx); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil
 }
 
-func (c *Cluster) start(ctx context.Context) error {
+// Restart starts the nodes that are not running and waits until they are ready.
+func (c *Cluster) Restart(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
-	if err := c.choosePorts(); err != nil {
-		return err
-	}
 	began := time.Now()
-	for _, n := range c.nodes {
-		if err := c.launch(n); err != nil {
-			return err
-		}
-	}
-	for _, n := range c.nodes {
-		if err := c.await(ctx, n); err != nil {
-			return err
-		}
+	if err := c.nodes.Start(ctx, slices.DeleteFunc(c.nodes.Members(), c.nodes.Running)...); err != nil {
+		return err
 	}
 	c.took = time.Since(began)
-	c.findPids()
+	pids := machine.Listeners(c.Bootstrap())
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.pids = pids
 	return nil
 }
 
-// choosePorts gives each node its flags.
-func (c *Cluster) choosePorts() error {
-	var gossip []string
-	for i := range c.opts.Nodes {
-		n := &node{flags: []string{"--data-dir", filepath.Join(c.dir, "n"+strconv.Itoa(i)), "--log-level", "warn"}}
-		for _, l := range listeners {
-			addr, err := process.FreeAddr()
-			if err != nil {
-				return err
-			}
-			n.flags = append(n.flags, "--"+l+"-addr", addr)
-			if l == "gossip" {
-				gossip = append(gossip, addr)
-			}
-		}
-		c.nodes = append(c.nodes, n)
-	}
-	for _, n := range c.nodes {
-		if c.opts.Nodes > 1 {
-			n.flags = append(n.flags, "--join", strings.Join(gossip, ","), "--expect", strconv.Itoa(c.opts.Nodes))
-		}
-		n.flags = append(n.flags, c.opts.Flags...)
-	}
-	return nil
-}
+// Bootstrap returns the Kafka addresses of the nodes.
+func (c *Cluster) Bootstrap() []string { return c.nodes.Seeds() }
 
-func (c *Cluster) launch(n *node) error {
-	p, err := process.Start(c.ctx, process.Options{Command: []string{c.opts.Binary}, Flags: n.flags})
-	if err != nil {
-		return err
-	}
-	n.process = p
-	return nil
-}
-
-func (c *Cluster) await(ctx context.Context, n *node) error {
-	if err := n.process.AwaitReady(ctx); err != nil {
-		return err
-	}
-	id, err := strconv.ParseInt(n.process.Fact("node_id"), 10, 32)
-	if err != nil {
-		return fmt.Errorf("node id of the ready line: %w", err)
-	}
-	n.id = int32(id)
-	return nil
-}
-
-// Bootstrap returns the addresses for clients.
-func (c *Cluster) Bootstrap() []string {
-	var addrs []string
-	for _, n := range c.nodes {
-		addrs = append(addrs, n.process.Fact("kafka"))
-	}
-	return addrs
-}
-
-// Pids returns the processes, as of the last start.
+// Pids returns the process IDs as of the last start.
 func (c *Cluster) Pids() []int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.pids
 }
 
-func (c *Cluster) findPids() {
-	pids := machine.Listeners(c.Bootstrap())
-	c.mu.Lock()
-	c.pids = pids
-	c.mu.Unlock()
-}
-
-// Kill ends a node with SIGKILL, by its id. It returns what it did in words.
+// Kill sends SIGKILL to the node with the given ID and returns a description for the report.
 func (c *Cluster) Kill(_ context.Context, id int32) (string, error) {
-	for _, n := range c.nodes {
-		if n.id == id {
-			return fmt.Sprintf("kill -9 of node %d of %d", id, len(c.nodes)), n.process.Kill()
-		}
+	i := c.nodes.ByID(id)
+	if i < 0 {
+		return "", fmt.Errorf("there is no node %d", id)
 	}
-	return "", fmt.Errorf("there is no node %d", id)
+	return fmt.Sprintf("kill -9 of node %d of %d", id, c.nodes.Size()), c.nodes.Kill(i)
 }
 
-// Restart starts the nodes that do not run and waits until they serve.
-func (c *Cluster) Restart(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, startLimit)
-	defer cancel()
-	began := time.Now()
-	for _, n := range c.nodes {
-		if n.process.Running() {
-			continue
-		}
-		if err := c.launch(n); err != nil {
-			return err
-		}
-		if err := c.await(ctx, n); err != nil {
-			return err
-		}
-	}
-	c.took = time.Since(began)
-	c.findPids()
-	return nil
-}
-
-// Took returns how long the last Start or Restart took until all nodes served.
+// Took returns how long the last Start or Restart waited for the nodes.
 func (c *Cluster) Took() time.Duration { return c.took }
 
-// Close stops the nodes and removes their data. It may be called once.
+// Close stops the nodes and removes their data. Call it only once.
 func (c *Cluster) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopLimit)
 	defer cancel()
 	var wg sync.WaitGroup
-	for _, n := range c.nodes {
-		if n.process == nil || !n.process.Running() {
-			continue
+	for _, i := range c.nodes.Members() {
+		if c.nodes.Running(i) {
+			wg.Go(func() { c.nodes.Stop(ctx, i) }) //nolint:errcheck // a node that does not stop is killed below
 		}
-		wg.Go(func() {
-			if n.process.Stop(ctx) != nil && n.process.Running() {
-				n.process.Kill() //nolint:errcheck // how it ended is not measured
-			}
-		})
 	}
 	wg.Wait()
-	c.stop()
+	c.nodes.Close()
 	return os.RemoveAll(c.dir)
 }

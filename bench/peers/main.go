@@ -32,6 +32,7 @@ import (
 	"chronik/bench/nodes"
 	"chronik/bench/report"
 	"chronik/internal/machine"
+	"chronik/internal/process"
 )
 
 // options are the command line.
@@ -275,8 +276,8 @@ func (o *options) chronik(ctx context.Context, work string, sizes []int) ([]syst
 	binary := o.binary
 	if binary == "" {
 		fmt.Fprintln(os.Stderr, "building chronik")
-		binary = filepath.Join(work, "chronik")
-		if _, err := command(ctx, "", "go", "build", "-trimpath", "-o", binary, "./cmd/chronik"); err != nil {
+		var err error
+		if binary, err = process.Build(ctx, work); err != nil {
 			return nil, err
 		}
 	}

@@ -11,13 +11,14 @@ import (
 	"time"
 
 	"chronik/bench/report"
+	"chronik/internal/machine"
 )
 
 // results is what one run of this program measured. It is written as JSON.
 type results struct {
-	Started time.Time      `json:"started"`
-	Machine report.Machine `json:"machine"`
-	Rounds  int            `json:"rounds"`
+	Started time.Time    `json:"started"`
+	Machine machine.Info `json:"machine"`
+	Rounds  int          `json:"rounds"`
 	// RehearsalSeconds is how long each system was at full load before its first job.
 	RehearsalSeconds float64       `json:"rehearsal_seconds"`
 	WarmUpSeconds    float64       `json:"warm_up_seconds"`

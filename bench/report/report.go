@@ -4,6 +4,8 @@ package report
 
 import (
 	"time"
+
+	"chronik/internal/machine"
 )
 
 // Report is what one call of the tool prints. Exactly one of Result and
@@ -12,11 +14,11 @@ type Report struct {
 	// Tool is the program and its version.
 	Tool string `json:"tool"`
 	// Label names the run in comparisons; it is chosen by the user.
-	Label    string    `json:"label,omitempty"`
-	Started  time.Time `json:"started"`
-	Machine  Machine   `json:"machine"`
-	Server   Server    `json:"server"`
-	Settings Settings  `json:"settings"`
+	Label    string       `json:"label,omitempty"`
+	Started  time.Time    `json:"started"`
+	Machine  machine.Info `json:"machine"`
+	Server   Server       `json:"server"`
+	Settings Settings     `json:"settings"`
 	// Result is the outcome of a single workload.
 	Result *Result `json:"result,omitempty"`
 	// Results are those of a sweep or a suite, in the order of the runs.
@@ -31,21 +33,6 @@ func (r *Report) All() []Result {
 		return []Result{*r.Result}
 	}
 	return r.Results
-}
-
-// Machine tells where the load came from.
-type Machine struct {
-	OS     string `json:"os"`
-	Arch   string `json:"arch"`
-	Cores  int    `json:"cores"`
-	CPU    string `json:"cpu,omitempty"`
-	Memory int64  `json:"memory_bytes,omitempty"`
-	Kernel string `json:"kernel,omitempty"`
-	Go     string `json:"go"`
-	// Load is the machine's load average when the run began.
-	Load string `json:"load_average,omitempty"`
-	// SharedWithServer tells that the server ran on this machine, too.
-	SharedWithServer bool `json:"shared_with_server"`
 }
 
 // Server is what was measured.

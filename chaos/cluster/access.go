@@ -43,19 +43,18 @@ func (a *Access) Do(req *http.Request) (*http.Response, error) {
 	return c.Do(req)
 }
 
+// Access returns what clients need to connect to the nodes.
+func (c *Cluster) Access() *Access { return &c.access }
+
 // ExchangeKeys takes the next step from the certificates and gossip keys of a locked cluster to new
 // ones, and has all nodes that run read them.
 func (c *Cluster) ExchangeKeys() error {
-	if c.lock == nil {
+	if c.keys == nil {
 		return errors.New("the cluster is not locked")
 	}
-	if err := c.lock.exchange(); err != nil {
+	if err := c.keys.exchange(); err != nil {
 		return err
 	}
-	for _, m := range c.nodes {
-		if m.process != nil && m.process.Running() {
-			m.process.Reload()
-		}
-	}
+	c.Reload()
 	return nil
 }

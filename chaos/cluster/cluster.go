@@ -2,369 +2,45 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"path/filepath"
-	"slices"
-	"strconv"
-	"strings"
-	"sync"
-	"time"
 
 	"chronik/internal/process"
 )
 
-// startLimit is how long a node may take until it serves before a run counts
-// as stuck.
-const startLimit = 3 * time.Minute
-
-// Options say how a cluster is started.
+// Options configure a cluster.
 type Options struct {
-	Binary string // the built program
-	Dir    string // holds the nodes' data directories
-	Nodes  int
-	// Network gives each node a network namespace of its own; nil lets all of
-	// them use 127.0.0.1.
+	process.ClusterOptions
+	// Network gives each node its own network namespace. If nil, all nodes use 127.0.0.1.
 	Network *Network
-	// Flags are further flags of each node.
-	Flags []string
-	// Locked has all connections encrypted and everybody prove who they are.
-	Locked bool
-	// Racks puts each node in a rack of its own, so that clients can fetch from any follower.
-	Racks bool
-	// FirstBinary, if set, is used instead of Binary for the first start of each founder.
-	FirstBinary string
+	// Secured enables TLS on all connections and requires authentication.
+	Secured bool
 }
 
-// Cluster is some nodes on this machine. Methods may be called from one
-// goroutine at a time.
+// Cluster is a [process.Cluster] with its credentials.
 type Cluster struct {
-	opts   Options
+	*process.Cluster
 	access Access
-	lock   *lock // nil for an open one
-	nodes  []*member
-	ctx    context.Context //nolint:containedctx // the nodes' lifetime
+	keys   *keys // nil if the cluster is unsecured
 }
 
-// member is one node, whether it runs or not. Only Readdress changes its addresses.
-type member struct {
-	name    string
-	founder bool // one of those that form the cluster
-	gone    bool // removed from the cluster for good
-	addrs   map[string]string
-	dir     string
-	id      int32 // broker id; valid once it was ready
-	process *process.Node
-	old     bool // its process runs Options.FirstBinary
-}
-
-// listeners of a node, and their default ports, which it has in a namespace.
-var listeners = []struct {
-	name string
-	port int
-}{{"kafka", 9092}, {"admin", 9644}, {"raft", 9192}, {"gossip", 9193}}
-
-// Form starts the nodes of a new cluster and waits until all serve. All nodes that are started
-// now or later are killed when ctx ends.
-func Form(ctx context.Context, opts Options) (*Cluster, error) {
-	c := &Cluster{opts: opts, ctx: ctx}
-	if opts.Locked {
-		if err := c.secure(ctx); err != nil {
+// Form starts a new cluster and waits until all nodes are ready. Every node, including those
+// started later, is killed when ctx is canceled.
+func Form(ctx context.Context, opts Options) (_ *Cluster, err error) {
+	c := new(Cluster)
+	if opts.Network != nil {
+		opts.Hosts = opts.Network
+	}
+	if opts.Secured {
+		if err := c.secure(ctx, &opts); err != nil {
 			return nil, err
 		}
 	}
-	for range opts.Nodes {
-		if err := c.add(true); err != nil {
-			return nil, err
-		}
+	if c.Cluster, err = process.NewCluster(ctx, opts.ClusterOptions); err != nil {
+		return nil, err
 	}
-	all := make([]int, opts.Nodes)
-	for i := range all {
-		all[i] = i
-	}
-	if err := c.Start(ctx, all...); err != nil {
+	if err := c.Start(ctx, c.Members()...); err != nil {
 		c.Close()
 		return nil, fmt.Errorf("form a cluster of %d: %w", opts.Nodes, err)
 	}
 	return c, nil
-}
-
-func (c *Cluster) add(founder bool) error {
-	m := &member{name: fmt.Sprintf("n%d", len(c.nodes)), founder: founder, addrs: make(map[string]string)}
-	m.dir = filepath.Join(c.opts.Dir, m.name)
-	host := ""
-	if c.opts.Network != nil {
-		var err error
-		if host, err = c.opts.Network.addNode(len(c.nodes)); err != nil {
-			return err
-		}
-	}
-	for _, l := range listeners {
-		if host != "" {
-			m.addrs[l.name] = host + ":" + strconv.Itoa(l.port)
-			continue
-		}
-		addr, err := process.FreeAddr()
-		if err != nil {
-			return err
-		}
-		m.addrs[l.name] = addr
-	}
-	c.nodes = append(c.nodes, m)
-	return nil
-}
-
-// flags returns the command line of a node. A cluster of one is not told of
-// others. In a namespace a node finds its own addresses, as on a machine of its
-// own.
-func (c *Cluster) flags(m *member) []string {
-	flags := []string{"--data-dir", m.dir}
-	for _, l := range listeners {
-		if c.opts.Network == nil || l.name == "admin" || len(c.nodes) == 1 {
-			flags = append(flags, "--"+l.name+"-addr", m.addrs[l.name])
-		}
-	}
-	if len(c.nodes) > 1 {
-		var join []string
-		for _, o := range c.nodes {
-			if o.founder {
-				join = append(join, o.addrs["gossip"])
-			}
-		}
-		flags = append(flags, "--join", strings.Join(join, ","))
-		if m.founder {
-			flags = append(flags, "--expect", strconv.Itoa(c.opts.Nodes))
-		}
-	}
-	if c.opts.Racks {
-		flags = append(flags, "--rack", m.name)
-	}
-	return append(flags, c.opts.Flags...)
-}
-
-// Add starts one more node, which joins the cluster, and waits until it
-// serves. It returns its number.
-func (c *Cluster) Add(ctx context.Context) (int, error) {
-	if err := c.add(false); err != nil {
-		return 0, err
-	}
-	i := len(c.nodes) - 1
-	return i, c.Start(ctx, i)
-}
-
-// Start starts nodes that do not run, at the same time, and waits until they
-// serve.
-func (c *Cluster) Start(ctx context.Context, nodes ...int) error {
-	for _, i := range nodes {
-		if err := c.Launch(i); err != nil {
-			return err
-		}
-	}
-	return c.AwaitReady(ctx, nodes...)
-}
-
-// Launch starts a node that does not run and does not wait for it.
-func (c *Cluster) Launch(i int) error {
-	m := c.nodes[i]
-	binary := c.opts.Binary
-	if m.old = c.opts.FirstBinary != "" && m.founder && m.process == nil; m.old {
-		binary = c.opts.FirstBinary
-	}
-	command := []string{binary}
-	if c.opts.Network != nil {
-		command = c.opts.Network.command(i, binary)
-	}
-	var err error
-	m.process, err = process.Start(c.ctx, process.Options{Command: command, Flags: c.flags(m)})
-	return err
-}
-
-// Outdated returns the members that have not been restarted since they ran Options.FirstBinary.
-func (c *Cluster) Outdated() []int {
-	return slices.DeleteFunc(c.Members(), func(i int) bool { return !c.nodes[i].old })
-}
-
-// Readdress gives a stopped node new Raft and gossip addresses, as a new machine has. Its Kafka and
-// admin addresses stay, like a pod's DNS name. A node in a network namespace keeps all addresses.
-func (c *Cluster) Readdress(i int) error {
-	if c.opts.Network != nil {
-		return nil
-	}
-	for _, listener := range []string{"raft", "gossip"} {
-		addr, err := process.FreeAddr()
-		if err != nil {
-			return err
-		}
-		c.nodes[i].addrs[listener] = addr
-	}
-	return nil
-}
-
-// AwaitReady waits until nodes serve.
-func (c *Cluster) AwaitReady(ctx context.Context, nodes ...int) error {
-	ctx, cancel := context.WithTimeout(ctx, startLimit)
-	defer cancel()
-	errs := make([]error, len(nodes))
-	var wg sync.WaitGroup
-	for n, i := range nodes {
-		wg.Go(func() { errs[n] = c.awaitReady(ctx, c.nodes[i]) })
-	}
-	wg.Wait()
-	return errors.Join(errs...)
-}
-
-func (c *Cluster) awaitReady(ctx context.Context, m *member) error {
-	if err := m.process.AwaitReady(ctx); err != nil {
-		return fmt.Errorf("node %s: %w", m.name, err)
-	}
-	if err := m.learn(); err != nil {
-		return err
-	}
-	for _, l := range listeners {
-		if got := m.process.Fact(l.name); got != "" && got != m.addrs[l.name] {
-			return fmt.Errorf("node %s: %s is at %s, its flags say %s", m.name, l.name, got, m.addrs[l.name])
-		}
-	}
-	return nil
-}
-
-// Kill ends nodes with SIGKILL.
-func (c *Cluster) Kill(nodes ...int) error {
-	errs := make([]error, len(nodes))
-	var wg sync.WaitGroup // at once, as far as one machine can
-	for n, i := range nodes {
-		wg.Go(func() { errs[n] = c.nodes[i].process.Kill() })
-	}
-	wg.Wait()
-	return c.describe(nodes, errs)
-}
-
-// Stop ends nodes with SIGTERM, one after the other.
-func (c *Cluster) Stop(ctx context.Context, nodes ...int) error {
-	ctx, cancel := context.WithTimeout(ctx, startLimit)
-	defer cancel()
-	errs := make([]error, len(nodes))
-	for n, i := range nodes {
-		errs[n] = c.nodes[i].process.Stop(ctx)
-	}
-	return c.describe(nodes, errs)
-}
-
-func (c *Cluster) describe(nodes []int, errs []error) error {
-	for n, i := range nodes {
-		if errs[n] != nil {
-			errs[n] = fmt.Errorf("node %s: %w", c.nodes[i].name, errs[n])
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// Pause stops a node's threads.
-func (c *Cluster) Pause(i int) { c.nodes[i].process.Pause() }
-
-// Resume lets a paused node go on.
-func (c *Cluster) Resume(i int) { c.nodes[i].process.Resume() }
-
-// Access tells how clients reach the nodes.
-func (c *Cluster) Access() *Access { return &c.access }
-
-// Size returns how many nodes there are, running or not.
-func (c *Cluster) Size() int { return len(c.nodes) }
-
-// ID returns the broker id of a node that was ready once.
-func (c *Cluster) ID(i int) int32 { return c.nodes[i].id }
-
-// Forget lets a node that has lost its data come back as another broker. [Cluster.Learn]
-// learns which, once it serves.
-func (c *Cluster) Forget(i int) { c.nodes[i].id = 0 }
-
-// Learn learns the broker id of a node that has said that it serves.
-func (c *Cluster) Learn(i int) error {
-	m := c.nodes[i]
-	if m.process.Fact("node_id") == "" {
-		return fmt.Errorf("node %s does not serve yet", m.name)
-	}
-	return m.learn()
-}
-
-// learn notes what the ready line of a node says.
-func (m *member) learn() error {
-	id, err := strconv.ParseInt(m.process.Fact("node_id"), 10, 32)
-	if err != nil {
-		return fmt.Errorf("node %s: its ready line names no node_id: %w", m.name, err)
-	}
-	if m.id != 0 && m.id != int32(id) {
-		return fmt.Errorf("node %s was broker %d and comes back as broker %d", m.name, m.id, id)
-	}
-	m.id = int32(id)
-	return nil
-}
-
-// Dismiss notes that a node that has stopped was removed from the cluster for good.
-func (c *Cluster) Dismiss(i int) { c.nodes[i].gone = true }
-
-// ByID returns the number of the node with that broker id, or -1.
-func (c *Cluster) ByID(id int32) int {
-	for i, m := range c.nodes {
-		if m.id == id {
-			return i
-		}
-	}
-	return -1
-}
-
-// Dir returns a node's data directory.
-func (c *Cluster) Dir(i int) string { return c.nodes[i].dir }
-
-// Addr returns the address of one of a node's listeners, such as "kafka".
-func (c *Cluster) Addr(i int, listener string) string { return c.nodes[i].addrs[listener] }
-
-// Members returns the numbers of the nodes that were not removed for good.
-func (c *Cluster) Members() []int {
-	var out []int
-	for i, m := range c.nodes {
-		if !m.gone {
-			out = append(out, i)
-		}
-	}
-	return out
-}
-
-// Seeds returns where the members serve Kafka.
-func (c *Cluster) Seeds() []string {
-	seeds := make([]string, 0, len(c.nodes))
-	for _, i := range c.Members() {
-		seeds = append(seeds, c.nodes[i].addrs["kafka"])
-	}
-	return seeds
-}
-
-// Check fails if a node that should run has ended by itself.
-func (c *Cluster) Check(nodes ...int) error {
-	for _, i := range nodes {
-		if m := c.nodes[i]; !m.process.Running() {
-			return fmt.Errorf("node %s: %w", m.name, m.process.Ended())
-		}
-	}
-	return nil
-}
-
-// Logs returns the end of each node's log.
-func (c *Cluster) Logs() string {
-	var b strings.Builder
-	for _, m := range c.nodes {
-		if m.process != nil {
-			fmt.Fprintf(&b, "--- the end of the log of %s (broker %d), running: %v\n%s\n", m.name, m.id, m.process.Running(), m.process.Log())
-		}
-	}
-	return b.String()
-}
-
-// Close kills what runs.
-func (c *Cluster) Close() {
-	for _, m := range c.nodes {
-		if m.process != nil && m.process.Running() {
-			m.process.Kill() //nolint:errcheck // a stopped node is what is wanted
-		}
-	}
 }

@@ -1,4 +1,4 @@
-// Package cluster runs the nodes of a cluster on one machine: the built program
-// several times, on ports of 127.0.0.1 or, on a [Network], in network namespaces,
-// where the ways between them can be cut, slow and lossy.
+// Package cluster adds to a cluster of local processes what only chaos runs need: TLS and gossip
+// keys that can be rotated, and a [Network] of namespaces whose links can be cut, delayed or made
+// lossy. Package internal/process launches the nodes.
 package cluster

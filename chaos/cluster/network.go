@@ -72,7 +72,7 @@ func CanIsolate() error {
 		return err
 	}
 	defer n.Close()
-	_, err = n.addNode(0)
+	_, err = n.AddHost(0)
 	return err
 }
 
@@ -101,8 +101,8 @@ func (n *Network) address(i int) string { return fmt.Sprintf("%s.%d", n.subnet, 
 // port returns the last byte of a node's address.
 func port(node int) byte { return byte(node + 1) }
 
-// addNode makes a namespace and returns its address.
-func (n *Network) addNode(i int) (string, error) {
+// AddHost makes a namespace and returns its address.
+func (n *Network) AddHost(i int) (string, error) {
 	ns, device := n.namespace(i), fmt.Sprintf("%sv%d", n.prefix, i)
 	n.nodes = max(n.nodes, i+1)
 	if err := n.ip("netns", "add", ns); err != nil {
@@ -185,8 +185,8 @@ func (n *Network) forward(tun *os.File, from byte, delayed chan<- delayedPacket)
 	}
 }
 
-// command returns how a program is started in a node's namespace.
-func (n *Network) command(i int, program string) []string {
+// Command returns the command line that runs a binary in a node's namespace.
+func (n *Network) Command(i int, program string) []string {
 	return []string{"ip", "netns", "exec", n.namespace(i), program}
 }
 

@@ -72,7 +72,7 @@ func network(t *testing.T, nodes int) (*Network, []net.PacketConn) {
 	t.Cleanup(n.Close)
 	var socks []net.PacketConn
 	for i := range nodes {
-		_, err := n.addNode(i)
+		_, err := n.AddHost(i)
 		require.NoError(t, err)
 		socks = append(socks, udp(t, n, i))
 	}

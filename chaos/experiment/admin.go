@@ -8,8 +8,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
+
+	"chronik/protocol/adminapi"
 )
 
 // adminTimeout bounds one request to a node's admin address.
@@ -38,41 +41,15 @@ type status struct {
 	Ended  []fault `json:"ended"`
 }
 
-// description is what a run needs to know of GET /api/v1/cluster.
-type description struct {
-	Node       int32  `json:"node"`
-	Controller int32  `json:"controller"`
-	Level      uint32 `json:"level"`
-	Nodes      []struct {
-		ID       int32  `json:"id"`
-		Fenced   bool   `json:"fenced"`
-		MaxLevel uint32 `json:"max_level"`
-	} `json:"nodes"`
-	Shards []shard    `json:"shards"`
-	Moves  []struct{} `json:"moves"` // of partitions between shards
+// hasReplica reports whether the node with the given ID has a replica of a shard.
+func hasReplica(s *adminapi.Shard, id int32) bool {
+	return slices.ContainsFunc(s.Replicas, func(r adminapi.Replica) bool { return r.Node == id })
 }
 
-// shard is a Raft group.
-type shard struct {
-	ID         uint64 `json:"id"`
-	Kind       string `json:"kind"`
-	Leader     int32  `json:"leader"`
-	Partitions int    `json:"partitions"`
-	Replicas   []struct {
-		Node   int32  `json:"node"`
-		Role   string `json:"role"`
-		InSync *bool  `json:"in_sync"` // nil: its leader does not tell
-	} `json:"replicas"`
-}
-
-// has tells if a broker has a replica.
-func (s *shard) has(node int32) bool {
-	for i := range s.Replicas {
-		if s.Replicas[i].Node == node {
-			return true
-		}
-	}
-	return false
+// describeCluster returns the cluster as node i sees it.
+func (r *runner) describeCluster(ctx context.Context, i int) (*adminapi.Cluster, error) {
+	d := new(adminapi.Cluster)
+	return d, r.call(ctx, r.admin[i], "GET", "/api/v1/cluster", nil, d)
 }
 
 // call speaks to a node's admin API. A refusal comes back as an error with the

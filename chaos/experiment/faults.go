@@ -348,8 +348,7 @@ func (r *runner) leader(ctx context.Context, up []int, draw uint64) int {
 
 func (r *runner) controller(ctx context.Context, up []int) int {
 	for _, i := range up {
-		var d description
-		if r.call(ctx, r.admin[i], "GET", "/api/v1/cluster", nil, &d) == nil && d.Controller >= 0 {
+		if d, err := r.describeCluster(ctx, i); err == nil && d.Controller >= 0 {
 			return r.byID(d.Controller)
 		}
 	}
@@ -424,8 +423,8 @@ func (r *runner) strike(ctx context.Context, h *happening) error {
 
 // transfer moves the leader of a shard to another replica.
 func (r *runner) transfer(ctx context.Context, h *happening) error {
-	var d description
-	if err := r.call(ctx, r.admin[h.nodes[0]], "GET", "/api/v1/cluster", nil, &d); err != nil {
+	d, err := r.describeCluster(ctx, h.nodes[0])
+	if err != nil {
 		return skipped{err}
 	}
 	if len(d.Shards) == 0 {
@@ -442,7 +441,7 @@ func (r *runner) transfer(ctx context.Context, h *happening) error {
 		return skipped{fmt.Errorf("shard %d has no other replica", s.ID)}
 	}
 	to := others[(h.Draw>>32)%uint64(len(others))]
-	err := r.call(ctx, r.admin[h.nodes[0]], "POST", "/api/v1/cluster/transfer-leader", map[string]any{"shard": s.ID, "node": fmt.Sprint(to)}, nil)
+	err = r.call(ctx, r.admin[h.nodes[0]], "POST", "/api/v1/cluster/transfer-leader", map[string]any{"shard": s.ID, "node": fmt.Sprint(to)}, nil)
 	if err != nil {
 		return skipped{err} // Raft may refuse, and does while others are away
 	}

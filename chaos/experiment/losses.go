@@ -10,6 +10,7 @@ import (
 
 	"chronik/chaos/history"
 	"chronik/chaos/scenario"
+	"chronik/protocol/adminapi"
 )
 
 // backup keeps what a node that does not run has on its disk, if the scenario sets nodes back.
@@ -109,15 +110,15 @@ func (r *runner) partial(ctx context.Context, i int) string {
 	if err := r.cluster.Learn(i); err != nil {
 		return err.Error()
 	}
-	var d description
-	if err := r.call(ctx, r.admin[i], "GET", "/api/v1/cluster", nil, &d); err != nil {
+	d, err := r.describeCluster(ctx, i)
+	if err != nil {
 		return err.Error()
 	}
-	if err := r.replicated(&d, make(map[place]bool)); err != nil {
+	if err := r.replicated(d, make(map[place]bool)); err != nil {
 		return err.Error()
 	}
 	for n := range d.Shards {
-		if d.Shards[n].has(r.cluster.ID(i)) {
+		if hasReplica(&d.Shards[n], r.cluster.ID(i)) {
 			return ""
 		}
 	}
@@ -132,7 +133,7 @@ type place struct {
 
 // replicated fails unless every shard has as many replicas as it should, and all were seen in
 // sync, now or before.
-func (r *runner) replicated(d *description, seen map[place]bool) error {
+func (r *runner) replicated(d *adminapi.Cluster, seen map[place]bool) error {
 	for i := range d.Shards {
 		for _, rep := range d.Shards[i].Replicas {
 			if rep.InSync != nil && *rep.InSync {
@@ -172,14 +173,14 @@ func (r *runner) allWhole(ctx context.Context) error {
 	if err := r.unfinished(); err != nil || r.cluster == nil {
 		return err
 	}
-	var d description
-	if err := r.call(ctx, r.admin[r.members()[0]], "GET", "/api/v1/cluster", nil, &d); err != nil {
+	d, err := r.describeCluster(ctx, r.members()[0])
+	if err != nil {
 		return err
 	}
 	if len(d.Moves) > 0 {
 		return fmt.Errorf("%d partitions are on their way between shards", len(d.Moves))
 	}
-	return r.replicated(&d, r.level) // on a busy machine there is always one that is late
+	return r.replicated(d, r.level) // on a busy machine there is always one that is late
 }
 
 // sound fails if a node finds anything wrong, and the scenario asks that none does.
@@ -188,11 +189,7 @@ func (r *runner) sound(ctx context.Context) error {
 		return nil
 	}
 	for _, i := range r.members() {
-		var d struct {
-			Findings []struct {
-				Problem string `json:"problem"`
-			} `json:"findings"`
-		}
+		var d adminapi.Diagnosis
 		if err := r.call(ctx, r.admin[i], "GET", "/api/v1/doctor", nil, &d); err != nil {
 			return err
 		}

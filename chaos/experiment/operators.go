@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"chronik/protocol/adminapi"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -79,10 +81,7 @@ func (r *runner) have(action string, node int, force bool) {
 
 // attempt asks one node, and tells if the change is done.
 func (r *runner) attempt(ctx context.Context, c *chore, addr string) bool {
-	var p struct {
-		Done    bool     `json:"done"`
-		Waiting []string `json:"waiting"`
-	}
+	var p adminapi.Progress
 	args := map[string]any{}
 	if c.node != "" {
 		args["node"], args["force"] = c.node, c.force

@@ -146,8 +146,8 @@ func (r *runner) upgraded(ctx context.Context) error {
 	if old := r.cluster.Outdated(); len(old) > 0 {
 		return fmt.Errorf("the scenario never restarted node %s; use one with %s", numbers(old), scenario.RollRestart)
 	}
-	var d description
-	if err := r.call(ctx, r.admin[r.members()[0]], "GET", "/api/v1/cluster", nil, &d); err != nil {
+	d, err := r.describeCluster(ctx, r.members()[0])
+	if err != nil {
 		return err
 	}
 	for _, n := range d.Nodes {

@@ -14,6 +14,8 @@ import (
 	"chronik/chaos/report"
 	"chronik/chaos/scenario"
 	"chronik/chaos/workload"
+	"chronik/internal/process"
+	"chronik/protocol/adminapi"
 )
 
 // Options say what to run.
@@ -163,9 +165,11 @@ func (r *runner) form(ctx context.Context) error {
 		}
 		r.opts.Logf("starting %d nodes", r.s.Nodes)
 		r.cluster, err = cluster.Form(ctx, cluster.Options{
-			Binary: r.opts.Binary, Dir: r.opts.Dir, Nodes: r.s.Nodes,
-			Network: r.net, Locked: r.s.Locked, Racks: r.s.Load.Keyed > 0, FirstBinary: r.opts.UpgradeFrom,
-			Flags: append([]string{"--chaos", "--log-level", "warn"}, r.s.Flags...),
+			ClusterOptions: process.ClusterOptions{
+				Binary: r.opts.Binary, Dir: r.opts.Dir, Nodes: r.s.Nodes, Racks: r.s.Load.Keyed > 0, FirstBinary: r.opts.UpgradeFrom,
+				Flags: append([]string{"--chaos", "--log-level", "warn"}, r.s.Flags...),
+			},
+			Network: r.net, Secured: r.s.Locked,
 		})
 		if err != nil {
 			return err
@@ -197,7 +201,7 @@ func (r *runner) meet(ctx context.Context) error {
 		}
 	}
 	for _, addr := range r.opts.Admin {
-		var d description
+		var d adminapi.Cluster
 		if err := r.call(ctx, addr, "GET", "/api/v1/cluster", nil, &d); err != nil {
 			return fmt.Errorf("node at %s: %w", addr, err)
 		}

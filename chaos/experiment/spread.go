@@ -49,8 +49,8 @@ func (r *runner) even(ctx context.Context) error {
 	if !r.s.Limits.Even {
 		return nil
 	}
-	var d description
-	if err := r.call(ctx, r.admin[r.members()[0]], "GET", "/api/v1/cluster", nil, &d); err != nil {
+	d, err := r.describeCluster(ctx, r.members()[0])
+	if err != nil {
 		return err
 	}
 	shards, partitions := make(map[int32]int64), make(map[int32]int64)
@@ -117,14 +117,13 @@ func (r *runner) lead(ctx context.Context, i int) error {
 	defer cancel()
 	id := r.cluster.ID(i)
 	return await(ctx, func() error {
-		var d description
-		if err := r.call(ctx, r.admin[i], "GET", "/api/v1/cluster", nil, &d); err != nil {
+		d, err := r.describeCluster(ctx, i)
+		if err != nil {
 			return err
 		}
-		var err error
 		for n := range d.Shards {
 			s := &d.Shards[n]
-			if s.Kind != "data" || s.Leader == id || !s.has(id) {
+			if s.Kind != "data" || s.Leader == id || !hasReplica(s, id) {
 				continue
 			}
 			err = errors.Join(err, fmt.Errorf("shard %d is led by broker %d", s.ID, s.Leader),

@@ -18,6 +18,7 @@ import (
 	"chronik/chaos/experiment"
 	"chronik/chaos/report"
 	"chronik/chaos/scenario"
+	"chronik/internal/process"
 )
 
 //go:embed soak.yaml
@@ -47,10 +48,10 @@ func (s *soak) run(ctx context.Context) (err error) {
 		return nil
 	}
 	life := s.rec.lives() + 1
-	s.c, err = cluster.Form(ctx, cluster.Options{
+	s.c, err = cluster.Form(ctx, cluster.Options{ClusterOptions: process.ClusterOptions{
 		Binary: s.binary, Dir: filepath.Join(s.dir, "nodes"), Nodes: nodes,
 		Flags: []string{"--chaos", "--log-level", "warn"},
-	})
+	}})
 	if err != nil {
 		return err
 	}

@@ -106,7 +106,7 @@ func TestStability(t *testing.T) {
 	dir := t.TempDir()
 	binary, err := process.Build(ctx, dir)
 	require.NoError(t, err)
-	c, err := cluster.Form(ctx, cluster.Options{Binary: binary, Dir: dir, Nodes: 3})
+	c, err := cluster.Form(ctx, cluster.Options{ClusterOptions: process.ClusterOptions{Binary: binary, Dir: dir, Nodes: 3}})
 	require.NoError(t, err)
 	defer c.Close()
 	for _, step := range []struct {

@@ -7,13 +7,26 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-
-	"chronik/bench/report"
 )
 
+// Info describes a machine in a benchmark report.
+type Info struct {
+	OS     string `json:"os"`
+	Arch   string `json:"arch"`
+	Cores  int    `json:"cores"`
+	CPU    string `json:"cpu,omitempty"`
+	Memory int64  `json:"memory_bytes,omitempty"`
+	Kernel string `json:"kernel,omitempty"`
+	Go     string `json:"go"`
+	// Load is the machine's load average when the run began.
+	Load string `json:"load_average,omitempty"`
+	// SharedWithServer reports whether the server ran on the same machine.
+	SharedWithServer bool `json:"shared_with_server"`
+}
+
 // Facts describes this machine.
-func Facts() report.Machine {
-	m := report.Machine{OS: runtime.GOOS, Arch: runtime.GOARCH, Cores: runtime.NumCPU(), Go: runtime.Version()}
+func Facts() Info {
+	m := Info{OS: runtime.GOOS, Arch: runtime.GOARCH, Cores: runtime.NumCPU(), Go: runtime.Version()}
 	m.CPU = field("/proc/cpuinfo", "model name")
 	if kb, _, ok := strings.Cut(field("/proc/meminfo", "MemTotal"), " "); ok {
 		if n, err := strconv.ParseInt(kb, 10, 64); err == nil {

@@ -22,9 +22,9 @@ import (
 	"time"
 )
 
-// lock has what the nodes of a locked cluster show to each other, in files that all of them read:
+// keys has what the nodes of a locked cluster show to each other, in files that all of them read:
 // an authority, a certificate and gossip keys of its own, which are exchanged again and again.
-type lock struct {
+type keys struct {
 	dir        string
 	step       int
 	authority  *authority // who has made the certificate in use
@@ -33,9 +33,9 @@ type lock struct {
 }
 
 // secure makes a bundle and has the nodes lock the cluster with it.
-func (c *Cluster) secure(ctx context.Context) error {
-	l := &lock{dir: filepath.Join(c.opts.Dir, "keys"), key: newGossipKey()}
-	out, err := exec.CommandContext(ctx, c.opts.Binary, "secure", "init", "--dir", l.dir, "--json").Output()
+func (c *Cluster) secure(ctx context.Context, opts *Options) error {
+	k := &keys{dir: filepath.Join(opts.Dir, "keys"), key: newGossipKey()}
+	out, err := exec.CommandContext(ctx, opts.Binary, "secure", "init", "--dir", k.dir, "--json").Output()
 	if err != nil {
 		return fmt.Errorf("secure init: %w", err)
 	}
@@ -50,48 +50,48 @@ func (c *Cluster) secure(ctx context.Context) error {
 	trusted := x509.NewCertPool()
 	trusted.AppendCertsFromPEM(ca)
 	c.access = Access{TLS: &tls.Config{RootCAs: trusted}, User: made.User, Password: made.Password, CAFile: made.Authority}
-	c.opts.Flags = append(slices.Clone(c.opts.Flags), "--secure-bundle", made.Bundle, "--gossip-keys", l.file("gossip"),
-		"--cluster-tls-cert", l.file("node"), "--cluster-tls-key", l.file("node"), "--cluster-tls-ca", l.file("trusted"))
-	if l.authority, err = newAuthority(); err != nil {
+	opts.Flags = append(slices.Clone(opts.Flags), "--secure-bundle", made.Bundle, "--gossip-keys", k.file("gossip"),
+		"--cluster-tls-cert", k.file("node"), "--cluster-tls-key", k.file("node"), "--cluster-tls-ca", k.file("trusted"))
+	if k.authority, err = newAuthority(); err != nil {
 		return err
 	}
-	c.lock = l
-	return errors.Join(l.write("gossip", []byte(l.key)), l.write("trusted", l.authority.pem), l.issue())
+	c.keys = k
+	return errors.Join(k.write("gossip", []byte(k.key)), k.write("trusted", k.authority.pem), k.issue())
 }
 
-func (l *lock) file(name string) string { return filepath.Join(l.dir, "exchanged-"+name) }
+func (k *keys) file(name string) string { return filepath.Join(k.dir, "exchanged-"+name) }
 
 // write replaces a file at once.
-func (l *lock) write(name string, text []byte) error {
-	next := l.file(name) + ".new"
-	return errors.Join(os.WriteFile(next, text, 0o600), os.Rename(next, l.file(name)))
+func (k *keys) write(name string, text []byte) error {
+	next := k.file(name) + ".new"
+	return errors.Join(os.WriteFile(next, text, 0o600), os.Rename(next, k.file(name)))
 }
 
 // exchange takes the next step from one set of keys to another. In each of them nodes understand
 // those that are one step away.
-func (l *lock) exchange() (err error) {
-	l.step++
-	switch l.step % 3 {
+func (k *keys) exchange() (err error) {
+	k.step++
+	switch k.step % 3 {
 	case 1: // all know the new ones, and use the old ones
-		l.older, l.key = l.key, newGossipKey()
-		l.former = l.authority.pem
-		if l.authority, err = newAuthority(); err != nil {
+		k.older, k.key = k.key, newGossipKey()
+		k.former = k.authority.pem
+		if k.authority, err = newAuthority(); err != nil {
 			return err
 		}
-		return errors.Join(l.write("gossip", []byte(l.older+"\n"+l.key)), l.write("trusted", bytes.Join([][]byte{l.former, l.authority.pem}, nil)))
+		return errors.Join(k.write("gossip", []byte(k.older+"\n"+k.key)), k.write("trusted", bytes.Join([][]byte{k.former, k.authority.pem}, nil)))
 	case 2: // all use the new ones
-		return errors.Join(l.write("gossip", []byte(l.key+"\n"+l.older)), l.issue())
+		return errors.Join(k.write("gossip", []byte(k.key+"\n"+k.older)), k.issue())
 	}
-	return errors.Join(l.write("gossip", []byte(l.key)), l.write("trusted", l.authority.pem))
+	return errors.Join(k.write("gossip", []byte(k.key)), k.write("trusted", k.authority.pem))
 }
 
 // issue replaces the nodes' certificate.
-func (l *lock) issue() error {
-	node, err := l.authority.issue()
+func (k *keys) issue() error {
+	node, err := k.authority.issue()
 	if err != nil {
 		return err
 	}
-	return l.write("node", node)
+	return k.write("node", node)
 }
 
 func newGossipKey() string {

@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -245,7 +246,7 @@ func (r *Range) UnmarshalText(b []byte) error {
 	r.Min, err = text.Duration(low)
 	r.Max, err2 = text.Duration(high)
 	if err = errors.Join(err, err2); err == nil && (r.Min < 0 || r.Max < r.Min) {
-		err = fmt.Errorf("%q is no range", b)
+		err = fmt.Errorf("%q is not a valid range; expected MIN..MAX with 0 <= MIN <= MAX", b)
 	}
 	return err
 }
@@ -265,43 +266,27 @@ func Parse(raw []byte) (*Scenario, error) {
 	if err != nil {
 		return nil, fmt.Errorf("scenario: %w", err)
 	}
-	s := new(Scenario)
+	var doc yaml.Node
+	if err := yaml.Unmarshal(raw, &doc); err != nil {
+		return nil, fmt.Errorf("scenario: %w", err)
+	}
+	if len(doc.Content) == 0 {
+		return nil, errors.New("scenario: the file is empty")
+	}
+	s, root := new(Scenario), doc.Content[0]
 	d := yaml.NewDecoder(bytes.NewReader(raw))
 	d.KnownFields(true)
 	if err := d.Decode(s); err != nil {
-		if errors.Is(err, io.EOF) {
-			err = errors.New("it is empty")
-		}
-		return nil, fmt.Errorf("scenario: %w%s", err, meant(err))
+		return nil, fmt.Errorf("scenario: %w", cmp.Or(explain(root, reflect.TypeFor[Scenario](), ""), err))
 	}
 	if err := d.Decode(new(Scenario)); !errors.Is(err, io.EOF) {
-		return nil, errors.New("scenario: there is more than one in the file")
+		return nil, errors.New("scenario: the file has more than one YAML document; use one file per scenario")
 	}
 	s.fill()
 	if err := s.check(); err != nil {
-		return nil, fmt.Errorf("scenario %s: %w", s.Name, err)
+		return nil, fmt.Errorf("%s: %w", strings.TrimSpace("scenario "+s.Name), withLine(root, err))
 	}
 	return s, nil
-}
-
-// unknownKey is how the YAML decoder says it.
-var unknownKey = regexp.MustCompile(`field (\S+) not found in type`)
-
-// meant names the keys that unknown ones in a decoder's error may be meant for.
-func meant(err error) string {
-	var keys []string
-	for _, part := range []any{Scenario{}, Load{}, Limits{}, Fault{}} {
-		for _, f := range reflect.VisibleFields(reflect.TypeOf(part)) {
-			keys = append(keys, f.Tag.Get("yaml"))
-		}
-	}
-	var hints strings.Builder
-	for _, unknown := range unknownKey.FindAllStringSubmatch(err.Error(), -1) {
-		if near := text.Nearest(unknown[1], keys); near != "" {
-			fmt.Fprintf(&hints, "; did you mean %s?", near)
-		}
-	}
-	return hints.String()
 }
 
 func orDefault(p **int, n int) {
@@ -377,18 +362,18 @@ var nameForm = regexp.MustCompile(`^[a-z0-9]+(-[a-z0-9]+)*$`)
 func (s *Scenario) check() error {
 	switch {
 	case !nameForm.MatchString(s.Name):
-		return fmt.Errorf("name %q is not made of lower case words with dashes", s.Name)
+		return invalid("name", "name is %q; expected lower case words joined by dashes", s.Name)
 	case s.Breaks == "":
-		return errors.New("breaks is missing: the sentence that says what it breaks and what must hold")
+		return invalid("breaks", "breaks is missing; expected a sentence that describes the faults and what must hold")
 	case s.Nodes < 1 || s.Nodes > nodesMax || s.Nodes%2 == 0:
-		return fmt.Errorf("nodes is %d, an odd number up to %d is needed", s.Nodes, nodesMax)
+		return invalid("nodes", "nodes is %d; expected an odd number up to %d", s.Nodes, nodesMax)
 	case s.Duration < 0 || time.Duration(s.Duration) > durationMax:
-		return fmt.Errorf("duration %v is outside 0 to %v", time.Duration(s.Duration), durationMax)
+		return invalid("duration", "duration %v is outside the range 0 to %v", time.Duration(s.Duration), durationMax)
 	}
 	total := int32(0)
 	for name, n := range s.Topics {
 		if n < 1 || n > partitionMax || total+n > partitionMax {
-			return fmt.Errorf("topic %s has %d partitions; there may be 1 to %d in all", name, n, partitionMax)
+			return invalid("topics."+name, "topic %s has %d partitions; expected at least 1, and at most %d across all topics", name, n, partitionMax)
 		}
 		total += n
 	}
@@ -397,34 +382,36 @@ func (s *Scenario) check() error {
 	}
 	for i := range s.Faults {
 		if err := s.Faults[i].check(s); err != nil {
-			return fmt.Errorf("fault %d (%s): %w", i+1, s.Faults[i].Fault, err)
+			return invalid("faults."+strconv.Itoa(i), "fault %d (%s): %w", i+1, s.Faults[i].Fault, err)
 		}
 	}
 	if *s.Limits.Down < 0 || *s.Limits.Down > s.Nodes {
-		return fmt.Errorf("limits.down is %d of %d nodes", *s.Limits.Down, s.Nodes)
+		return invalid("limits.down", "limits.down is %d; expected 0 to %d, the number of nodes", *s.Limits.Down, s.Nodes)
 	}
 	return nil
 }
 
 func (l *Load) check() error {
 	clients := 2 * l.Transactions
-	for _, n := range []*int{l.Producers, l.Synchronous, l.Plain, l.Once, l.Consumers} {
+	for key, n := range map[string]*int{"producers": l.Producers, "synchronous": l.Synchronous, "plain": l.Plain, "once": l.Once, "consumers": l.Consumers} {
 		if *n < 0 {
-			return fmt.Errorf("%d clients of a kind", *n)
+			return invalid("load."+key, "load.%s is %d; expected 0 or more", key, *n)
 		}
 		clients += *n
 	}
 	switch {
 	case l.Transactions < 0:
-		return fmt.Errorf("%d clients of transactions", l.Transactions)
+		return invalid("load.transactions", "load.transactions is %d; expected 0 or more", l.Transactions)
 	case l.Keyed < 0 || l.Keyed > keyedMax:
-		return fmt.Errorf("load.keyed is %d; it must be 0 to %d", l.Keyed, keyedMax)
+		return invalid("load.keyed", "load.keyed is %d; expected 0 to %d", l.Keyed, keyedMax)
 	case clients > clientsMax:
-		return fmt.Errorf("%d clients are more than %d", clients, clientsMax)
+		return invalid("load", "load has %d clients; expected at most %d", clients, clientsMax)
 	case *l.Producers+*l.Synchronous+*l.Plain+*l.Once == 0:
-		return errors.New("there is no producer")
-	case l.Rate < 1 || l.RecordBytes < 20 || l.RecordBytes > 1<<20:
-		return errors.New("rate must be at least 1, record-bytes 20 to 1048576")
+		return invalid("load", "there is no producer; set load.producers, synchronous, plain or once to 1 or more")
+	case l.Rate < 1:
+		return invalid("load.rate", "load.rate must be at least 1, not %d", l.Rate)
+	case l.RecordBytes < 20 || l.RecordBytes > 1<<20:
+		return invalid("load.record-bytes", "load.record-bytes is %d; expected 20 to 1048576", l.RecordBytes)
 	}
 	return nil
 }
@@ -432,11 +419,11 @@ func (l *Load) check() error {
 func (f *Fault) check(s *Scenario) error {
 	switch {
 	case f.Fault == "":
-		return errors.New("fault is missing")
+		return errors.New("the key fault is missing")
 	case !f.Injected() && !slices.Contains(nodeFaults, f.Fault):
-		return fmt.Errorf("without a target it is one of %s", strings.Join(nodeFaults, ", "))
+		return fmt.Errorf("a fault without a target must be one of %s", strings.Join(nodeFaults, ", "))
 	case f.Fault == ExchangeKeys && !f.Injected() && !s.Locked:
-		return errors.New("it needs a locked cluster")
+		return errors.New("it needs a secured cluster; set locked: true")
 	case f.Fault == Backup && !f.Injected() && s.Load.Keyed == 0:
 		return errors.New("it needs topics to back up; set load.keyed")
 	case slices.Contains([]string{Corrupt, RollDisks, RollNodes}, f.Fault) && !f.Injected() && s.Nodes < 3:
@@ -444,9 +431,9 @@ func (f *Fault) check(s *Scenario) error {
 	case f.First < 0 || f.Every < 0 || f.Times < 0:
 		return errors.New("first, every and times must not be negative")
 	case f.Every == 0 && f.Times > 1:
-		return fmt.Errorf("times %d needs every", f.Times)
+		return fmt.Errorf("times: %d needs every, the interval between events", f.Times)
 	case f.Every > 0 && time.Duration(s.Duration)/time.Duration(f.Every) > eventsMax:
-		return errors.New("every is too short")
+		return fmt.Errorf("every is too short: the limit is %d events per fault", eventsMax)
 	case f.Probability < 0 || f.Probability > 1:
 		return fmt.Errorf("probability %v is outside 0 to 1", f.Probability)
 	}
@@ -454,7 +441,7 @@ func (f *Fault) check(s *Scenario) error {
 		return nil
 	}
 	if n, err := strconv.Atoi(f.Node); err != nil || n < 0 || n >= s.Nodes {
-		return fmt.Errorf("node %q is not any, leader, follower, controller, all or a number below %d", f.Node, s.Nodes)
+		return fmt.Errorf("node %q is not valid; expected any, leader, follower, controller, all, or an index from 0 to %d (indexes count from 0 and are not node IDs)", f.Node, s.Nodes-1)
 	}
 	return nil
 }

@@ -30,32 +30,55 @@ func TestDefaults(t *testing.T) {
 // Goal: a mistake in a scenario is an error that says where it is.
 func TestMistakes(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                       "it is empty",
+		"":                       "the file is empty",
 		"name: x":                "breaks is missing",
 		"name: X y\nbreaks: y":   "lower case words",
-		small + "nods: 3":        "line 4: field nods not found in type scenario.Scenario; did you mean nodes?",
+		small + "nods: 3":        `line 4: unknown key "nods"; did you mean nodes?`,
 		small + "nodes: 2":       "an odd number",
 		small + "nodes: many":    "line 4",
 		small + "duration: 5":    `"5" has no unit`,
 		small + "duration: 48h":  "outside",
 		small + "topics: {a: 0}": "topic a has 0 partitions",
 		small + "load: {producers: 0, synchronous: 0, plain: 0, once: 0}":  "there is no producer",
-		small + "load: {producers: -1}":                                    "-1 clients",
+		small + "load: {producers: -1}":                                    "load.producers is -1",
 		small + "load: {producers: 2000}":                                  "2006 clients",
 		small + "load: {rate: -1}":                                         "rate must be",
-		small + "faults: [{fault: explode}]":                               "fault 1 (explode): without a target it is one of kill",
+		small + "faults: [{fault: explode}]":                               "fault 1 (explode): a fault without a target must be one of kill",
 		small + "faults: [{node: any}]":                                    "fault is missing",
 		small + "faults: [{fault: kill, node: 3}]":                         `node "3" is not`,
 		small + "faults: [{fault: kill, node: \"1,2\"}]":                   `node "1,2" is not`,
-		small + "faults: [{fault: kill, for: 3s..1s}]":                     "is no range",
+		small + "faults: [{fault: kill, for: 3s..1s}]":                     "is not a valid range",
 		small + "faults: [{fault: kill, times: 3}]":                        "needs every",
 		small + "faults: [{fault: kill, every: 1ns}]":                      "too short",
 		small + "faults: [{fault: stall, target: commit, probability: 2}]": "outside 0 to 1",
-		small + "limits: {down: 4}":                                        "of 3 nodes",
+		small + "limits: {down: 4}":                                        "limits.down is 4; expected 0 to 3",
 		small + "---\nname: other\nbreaks: it":                             "more than one",
 	} {
 		_, err := Parse([]byte(text))
 		require.ErrorContains(t, err, want, text)
+	}
+}
+
+// Goal: an error gives the line, the key and what is expected, and no Go type.
+func TestErrorsNameLineAndKey(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"nodes: many":                                        `line 4: nodes: expected an integer, found "many"`,
+		"load: 3":                                            `line 4: load: expected a mapping of keys to values, found "3"`,
+		"load:\n  rate: 5\n  admin: maybe":                   `line 6: load.admin: expected true or false, found "maybe"`,
+		"load:\n  admin: true\n  rate: -1":                   "line 6: load.rate must be at least 1",
+		"limits: {zzzzzz: 1}":                                `line 4: unknown key "limits.zzzzzz"; expected one of down, even,`,
+		"topics: {a: [1]}":                                   "line 4: topics.a: expected an integer, found a list",
+		"topics: [a]":                                        "line 4: topics: expected a mapping of keys to values, found a list",
+		"faults: {fault: kill}":                              "line 4: faults: expected a list, found a mapping",
+		"faults:\n- fault: kill\n  every: 5":                 `line 6: faults.every: "5" has no unit`,
+		"faults: [{fault: kill, for: [1s, 2s]}]":             "line 4: faults.for: expected a duration or a range such as 1s..3s, found a list",
+		"faults:\n- {fault: kill}\n- {fault: kill, node: 3}": `line 6: fault 2 (kill): node "3" is not valid; expected any, leader, follower, controller, all, or an index from 0 to 2`,
+		"nodes: 1\nnodes: 3":                                 `line 5: mapping key "nodes" already defined`,
+	} {
+		_, err := Parse([]byte(small + text))
+		require.ErrorContains(t, err, want, text)
+		require.NotContains(t, err.Error(), "scenario.", text)
 	}
 }
 

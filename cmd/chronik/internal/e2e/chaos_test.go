@@ -74,7 +74,7 @@ func TestChaosMistakes(t *testing.T) {
 		"chaos run":                         "requires at least 1 arg",
 		"chaos run nothing":                 `there is no scenario "nothing"`,
 		"chaos run ./nothing.yaml":          "no such file",
-		"chaos run " + bad:                  "line 3: field fautls not found",
+		"chaos run " + bad:                  `line 3: unknown key "fautls"`,
 		"chaos run x --admin h:1":           "--bootstrap and --admin belong together",
 		"chaos shrink leader-killed":        "--seed of the failing run is needed",
 		"chaos shrink x --seed 1":           `there is no scenario "x"`,

@@ -33,7 +33,7 @@ func (r *runner) corrupt(h *happening) error {
 	node := h.nodes[0]
 	segments := sealedSegments(r.cluster.Dir(node))
 	if len(segments) == 0 {
-		return skipped{fmt.Errorf("node %d has no sealed segment", node)}
+		return skipped{fmt.Errorf("%s has no sealed segment", r.name(node))}
 	}
 	rng := rand.New(rand.NewPCG(h.Draw, 5))
 	path := oneOf(rng, segments...)

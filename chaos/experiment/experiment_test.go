@@ -361,6 +361,14 @@ faults:
 	require.NotEmpty(t, r.Happened())
 	require.True(t, n.Running())
 
+	// The topic exists now. A second run uses a new one, and its target follows.
+	opts.Scenario = parse(t, "name: again\nbreaks: a partition.\nduration: 1s\nload: {consumers: 0}\nlimits: {min-records: 1}\nfaults: [{fault: stall, target: partition/orders/0, for: 100ms}]\n")
+	r, err = experiment.Run(t.Context(), opts)
+	require.NoError(t, err)
+	require.Empty(t, r.Violations)
+	require.Equal(t, map[string]int{"stall partition/orders-2/0": 1}, r.Happened())
+	require.Equal(t, []int32{1}, r.Events[0].NodeIDs)
+
 	opts.Scenario = parse(t, "name: kills\nbreaks: a node.\nfaults: [{fault: kill}]\n")
 	_, err = experiment.Run(t.Context(), opts)
 	require.ErrorContains(t, err, "only a cluster that the run has started itself can suffer")

@@ -158,7 +158,7 @@ func (r *runner) look(ctx context.Context) error {
 		if !n.doomed {
 			r.violate(history.Crashed, "%v", r.cluster.Check(i))
 		}
-		r.opts.Logf("node %d has ended by itself; it is started again", i)
+		r.opts.Logf("%s exited; restarting it", r.name(i))
 		n.doomed = false
 		if err := r.cluster.Launch(i); err != nil {
 			return err
@@ -200,7 +200,7 @@ func (r *runner) violate(k history.Kind, format string, args ...any) {
 func (r *runner) begin(ctx context.Context, e scenario.Event) error {
 	h := &happening{Event: e, until: time.Now().Add(e.For), ids: make(map[int]uint64)}
 	r.out.Events = append(r.out.Events, report.Event{
-		ID: e.ID, Fault: e.Fault.Fault, Target: e.Fault.Target, Nodes: []int{}, Began: r.line.since(time.Now()), Seed: e.Draw,
+		ID: e.ID, Fault: e.Fault.Fault, Target: e.Fault.Target, Nodes: []int{}, NodeIDs: []int32{}, Began: r.line.since(time.Now()), Seed: e.Draw,
 	})
 	place := len(r.out.Events) - 1
 	skip := func(why string) {
@@ -227,10 +227,11 @@ func (r *runner) begin(ctx context.Context, e scenario.Event) error {
 	if err != nil {
 		return fmt.Errorf("event %d, %s: %w", e.ID, describe(&e), err)
 	}
-	r.opts.Logf("event %d, %s on node %s for %v", e.ID, describe(&e), numbers(h.nodes), e.For.Round(time.Millisecond))
+	r.opts.Logf("event %d, %s on %s for %v", e.ID, describe(&e), r.name(h.nodes...), e.For.Round(time.Millisecond))
 	r.out.Events[place].Nodes = h.nodes
 	h.out = &report.Event{ID: e.ID}
 	for _, i := range h.nodes {
+		r.out.Events[place].NodeIDs = append(r.out.Events[place].NodeIDs, r.nodeID(i))
 		if e.Fault.Disables() {
 			r.nodes[i].down++
 		}
@@ -252,14 +253,6 @@ func describe(e *scenario.Event) string {
 		return e.Fault.Fault + " " + e.Fault.Target
 	}
 	return e.Fault.Fault
-}
-
-func numbers(nodes []int) string {
-	text := make([]string, len(nodes))
-	for i, n := range nodes {
-		text[i] = fmt.Sprint(n)
-	}
-	return strings.Join(text, ",")
 }
 
 // choose returns the nodes that an event hits, or why there is none.
@@ -299,7 +292,7 @@ func (r *runner) choose(ctx context.Context, e *scenario.Event) (nodes []int, wh
 		// The others must stay up until it is whole. It may be hit again, but not so often that
 		// it never can be.
 		if e.Draw>>48%3 != 0 {
-			return nil, fmt.Sprintf("node %d is not whole yet", partial[0])
+			return nil, fmt.Sprintf("%s has not recovered its data yet", r.name(partial[0]))
 		}
 		up = partial[:1]
 		r.nodes[partial[0]].partial = time.Now()
@@ -318,9 +311,12 @@ func (r *runner) choose(ctx context.Context, e *scenario.Event) (nodes []int, wh
 	default:
 		fmt.Sscanf(e.Fault.Node, "%d", &want) //nolint:errcheck // the scenario was checked
 	}
+	if want >= len(r.nodes) {
+		return nil, fmt.Sprintf("no node has index %d: indexes count from 0 in the order of --admin", want)
+	}
 	if want >= 0 {
 		if !slices.Contains(up, want) {
-			return nil, fmt.Sprintf("node %d is down", want)
+			return nil, r.name(want) + " is down"
 		}
 		return []int{want}, ""
 	}
@@ -368,7 +364,7 @@ func (r *runner) strike(ctx context.Context, h *happening) error {
 	case scenario.Kill:
 		for _, i := range h.nodes {
 			if r.cluster.Check(i) != nil {
-				return skipped{fmt.Errorf("node %d has just ended by itself", i)}
+				return skipped{fmt.Errorf("%s has just exited", r.name(i))}
 			}
 		}
 		r.scanLogs()
@@ -518,7 +514,7 @@ func (r *runner) heal(ctx context.Context) error {
 	}
 	for _, i := range r.members() {
 		if err := r.call(ctx, r.admin[i], "DELETE", "/api/v1/chaos/faults", nil, nil); err != nil {
-			r.opts.Logf("node %d is not told to end its faults: %v", i, err) // it is starting: it has none
+			r.opts.Logf("could not clear the faults of %s: %v", r.name(i), err) // it is starting: it has none
 		}
 	}
 	return r.look(ctx)
@@ -560,7 +556,7 @@ func (r *runner) allReady(ctx context.Context) error {
 	}
 	for _, i := range r.members() {
 		if why := r.ready(ctx, r.admin[i]); why != "" {
-			return fmt.Errorf("node %d: %s", i, why)
+			return fmt.Errorf("%s: %s", r.name(i), why)
 		}
 	}
 	return nil

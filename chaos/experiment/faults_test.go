@@ -28,7 +28,7 @@ func TestAFaultMayStrikeBeforeItsAnswer(t *testing.T) {
 			c.Close()
 		}
 	}()
-	r := &runner{admin: []string{ln.Addr().String()}, access: new(cluster.Access), nodes: make([]nodeState, 1)}
+	r := &runner{ids: []int32{1}, admin: []string{ln.Addr().String()}, access: new(cluster.Access), nodes: make([]nodeState, 1)}
 	h := func(kind string) *happening {
 		return &happening{
 			Event: scenario.Event{Fault: &scenario.Fault{Target: "disk/wal", Fault: kind}, For: time.Second},

@@ -77,9 +77,9 @@ func (r *runner) inject(ctx context.Context, h *happening) error {
 			continue
 		case f.Ends() && brokeOff(err): // it struck before the node could answer
 		case err != nil && r.nodes[i].down == 0 && r.ready(ctx, r.admin[i]) == "":
-			return fmt.Errorf("node %d: %w", i, err)
+			return fmt.Errorf("%s: %w", r.name(i), err)
 		case err != nil:
-			return skipped{fmt.Errorf("node %d does not answer: %w", i, err)}
+			return skipped{fmt.Errorf("%s is unreachable: %w", r.name(i), err)}
 		default:
 			h.ids[i] = out.ID
 		}

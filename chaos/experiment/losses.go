@@ -30,10 +30,10 @@ func (r *runner) backupDir(i int) string { return r.cluster.Dir(i) + ".backup" }
 func (r *runner) forget(i int, e *scenario.Event) error {
 	dir := r.cluster.Dir(i)
 	if _, err := os.Stat(r.backupDir(i)); e.Fault.Fault == scenario.SetBack && err != nil {
-		return skipped{fmt.Errorf("node %d was not stopped yet, so there is no older copy of its data", i)}
+		return skipped{fmt.Errorf("%s has not been stopped yet, so there is no older copy of its data", r.name(i))}
 	}
 	if _, err := os.Stat(filepath.Join(dir, identityFile)); err != nil {
-		return skipped{fmt.Errorf("node %d is just starting, and has nothing to lose yet", i)}
+		return skipped{fmt.Errorf("%s is still starting and has no data to lose", r.name(i))}
 	}
 	r.scanLogs()
 	if err := r.cluster.Kill(i); err != nil {
@@ -89,9 +89,9 @@ func (r *runner) mend(ctx context.Context) {
 		took := time.Since(n.partial).Round(time.Second)
 		switch limit := time.Duration(r.s.Limits.Recover); {
 		case why == "":
-			r.opts.Logf("node %d is whole again, %v after %s", i, took, n.lost)
+			r.opts.Logf("%s has recovered its data %v after %s", r.name(i), took, n.lost)
 		case took > limit && !n.late:
-			r.violate(history.Stuck, "%v after it was hit last, node %d is not whole since %s: %s", limit, i, n.lost, why)
+			r.violate(history.Stuck, "%s has not recovered from %s within %v of its last fault: %s", r.name(i), n.lost, limit, why)
 			n.late = true // and it stays the one that is down
 			continue
 		default:
@@ -146,7 +146,7 @@ func (r *runner) replicated(d *adminapi.Cluster, seen map[place]bool) error {
 		voters := 0
 		for _, rep := range s.Replicas {
 			if !seen[place{s.ID, rep.Node}] || rep.Role != "voter" && s.Kind != "meta" {
-				return fmt.Errorf("the replica of shard %d on broker %d is no voter in sync", s.ID, rep.Node)
+				return fmt.Errorf("the replica of shard %d on node %d is not an in-sync voter", s.ID, rep.Node)
 			}
 			if rep.Role == "voter" {
 				voters++
@@ -167,7 +167,7 @@ func (r *runner) allWhole(ctx context.Context) error {
 	}
 	for _, i := range r.members() {
 		if n := &r.nodes[i]; !n.partial.IsZero() {
-			return fmt.Errorf("node %d: %s", i, r.partial(ctx, i))
+			return fmt.Errorf("%s: %s", r.name(i), r.partial(ctx, i))
 		}
 	}
 	if err := r.unfinished(); err != nil || r.cluster == nil {
@@ -194,7 +194,7 @@ func (r *runner) sound(ctx context.Context) error {
 			return err
 		}
 		if len(d.Findings) > 0 {
-			return fmt.Errorf("the doctor of node %d finds: %s", i, d.Findings[0].Problem)
+			return fmt.Errorf("%s has a doctor finding: %s", r.name(i), d.Findings[0].Problem)
 		}
 	}
 	return nil

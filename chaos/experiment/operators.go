@@ -106,7 +106,7 @@ func (r *runner) retire(ctx context.Context) error {
 		if !r.nodes[i].leaving || slices.ContainsFunc(r.chores, drains) {
 			continue
 		}
-		r.opts.Logf("node %d is drained; it stops for good", i)
+		r.opts.Logf("%s is drained; stopping and removing it", r.name(i))
 		if err := r.stop(ctx, i); err != nil {
 			return err
 		}

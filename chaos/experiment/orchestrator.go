@@ -57,7 +57,7 @@ func (r *runner) roll(ctx context.Context) error {
 		return nil
 	}
 	if o.current >= 0 {
-		r.opts.Logf("%s: node %d is ready after %v", o.Fault.Fault, o.current, time.Since(o.since).Round(time.Millisecond))
+		r.opts.Logf("%s: %s is ready after %v", o.Fault.Fault, r.name(o.current), time.Since(o.since).Round(time.Millisecond))
 	}
 	o.left = slices.DeleteFunc(o.left, func(i int) bool { return !slices.Contains(r.members(), i) })
 	if len(o.left) == 0 {
@@ -78,7 +78,7 @@ func (r *runner) impaired(i int) bool {
 func (r *runner) unready(ctx context.Context) string {
 	for _, i := range r.members() {
 		if why := r.ready(ctx, r.admin[i]); why != "" {
-			return fmt.Sprintf("node %d: %s", i, why)
+			return fmt.Sprintf("%s: %s", r.name(i), why)
 		}
 		if err := r.cluster.Learn(i); err != nil {
 			return err.Error()
@@ -144,7 +144,7 @@ func (r *runner) upgraded(ctx context.Context) error {
 		return nil
 	}
 	if old := r.cluster.Outdated(); len(old) > 0 {
-		return fmt.Errorf("the scenario never restarted node %s; use one with %s", numbers(old), scenario.RollRestart)
+		return fmt.Errorf("the scenario never restarted %s; use one with %s", r.name(old...), scenario.RollRestart)
 	}
 	d, err := r.describeCluster(ctx, r.members()[0])
 	if err != nil {
@@ -157,7 +157,7 @@ func (r *runner) upgraded(ctx context.Context) error {
 		if r.unfinished() == nil {
 			r.have("upgrade", -1, false) // a rebalance may have taken its place
 		}
-		return fmt.Errorf("the feature level is %d, broker %d supports %d", d.Level, n.ID, n.MaxLevel)
+		return fmt.Errorf("the feature level is %d, node %d supports %d", d.Level, n.ID, n.MaxLevel)
 	}
 	r.opts.Logf("the cluster is at feature level %d", d.Level)
 	return nil

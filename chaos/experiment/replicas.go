@@ -109,7 +109,7 @@ func (k *keyed) checkReplica(ctx context.Context, cl *kgo.Client, r *workload.Re
 		}
 		return k.h.CheckReplica(r.Partition, history.Replica{Start: log.Start, End: log.End, Records: keyedRecords(log.Records)}), nil
 	})
-	k.found.add(fmt.Sprintf("broker %d", r.Broker), violations)
+	k.found.add(fmt.Sprintf("node %d", r.Broker), violations)
 	return err
 }
 

@@ -68,6 +68,7 @@ type runner struct {
 	net     *cluster.Network // nil unless the scenario needs one
 	admin   []string         // by node number
 	ids     []int32          // broker ids by node number, of a running cluster
+	labels  map[int32]string // configured names by node ID, of a running cluster
 	nodes   []nodeState
 	active  []*happening
 	chores  []*chore
@@ -183,6 +184,10 @@ func (r *runner) form(ctx context.Context) error {
 	}
 	r.nodes = make([]nodeState, len(r.admin))
 	r.target = &workload.Target{Seeds: seeds, Topics: r.s.Topics, Factor: int16(min(3, len(r.admin))), Patient: r.s.Load.Patient, Access: r.access.Options()}
+	r.logIndexes()
+	if r.cluster == nil {
+		return r.avoidExistingTopics(ctx)
+	}
 	return nil
 }
 
@@ -200,6 +205,7 @@ func (r *runner) meet(ctx context.Context) error {
 			return fmt.Errorf("scenario %s asks for %s, which only a cluster that the run has started itself can suffer", r.s.Name, f.Fault)
 		}
 	}
+	r.labels = make(map[int32]string)
 	for _, addr := range r.opts.Admin {
 		var d adminapi.Cluster
 		if err := r.call(ctx, addr, "GET", "/api/v1/cluster", nil, &d); err != nil {
@@ -209,6 +215,11 @@ func (r *runner) meet(ctx context.Context) error {
 			return fmt.Errorf("node at %s: %w", addr, err)
 		}
 		r.admin, r.ids = append(r.admin, addr), append(r.ids, d.Node)
+		for i := range d.Nodes {
+			if n := &d.Nodes[i]; n.Label != n.KafkaAddr {
+				r.labels[n.ID] = n.Label
+			}
+		}
 	}
 	return nil
 }

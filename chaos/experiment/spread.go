@@ -25,7 +25,7 @@ func (r *runner) sameLeaders(ctx context.Context) error {
 		}
 		for _, p := range r.target.Partitions() {
 			if id, known := leaders[p]; !known || id != first[p] {
-				return fmt.Errorf("the node at %s knows broker %d as the leader of %v, another one broker %d", node, id, p, first[p])
+				return fmt.Errorf("the node at %s reports node %d as the leader of %v, but another reports node %d", node, id, p, first[p])
 			}
 		}
 	}
@@ -126,7 +126,7 @@ func (r *runner) lead(ctx context.Context, i int) error {
 			if s.Kind != "data" || s.Leader == id || !hasReplica(s, id) {
 				continue
 			}
-			err = errors.Join(err, fmt.Errorf("shard %d is led by broker %d", s.ID, s.Leader),
+			err = errors.Join(err, fmt.Errorf("shard %d is led by node %d", s.ID, s.Leader),
 				r.call(ctx, r.admin[i], "POST", "/api/v1/cluster/transfer-leader", map[string]any{"shard": s.ID, "node": fmt.Sprint(id)}, nil))
 		}
 		return err

@@ -150,12 +150,12 @@ func (r *runner) readWithout(ctx context.Context, i int) (done bool, err error) 
 		members := r.members()
 		next := members[(slices.Index(members, i)+1)%len(members)]
 		if err := r.lead(ctx, next); err != nil {
-			r.opts.Logf("node %d does not lead all that it could while node %d is away: %v", next, i, err)
+			r.opts.Logf("could not transfer all leadership to %s while %s is stopped: %v", r.name(next), r.name(i), err)
 		}
 	}
 	done, err = r.readAll(ctx)
 	if err != nil {
-		return done, fmt.Errorf("without node %d: %w", i, err)
+		return done, fmt.Errorf("with %s stopped: %w", r.name(i), err)
 	}
 	if !done && !alone {
 		err = r.cluster.Start(ctx, i)
@@ -227,11 +227,7 @@ func (r *runner) summarize() {
 	out.Refused = r.prod.refused.take()
 	out.Took = time.Since(out.Began).Seconds()
 	for i := range r.nodes {
-		if r.cluster != nil {
-			out.Nodes = append(out.Nodes, r.cluster.ID(i))
-		} else {
-			out.Nodes = append(out.Nodes, r.ids[i])
-		}
+		out.Nodes = append(out.Nodes, r.nodeID(i))
 	}
 	out.Passed = len(out.Violations) == 0
 }

@@ -76,7 +76,7 @@ func (r *Report) violationRows() string {
 func (r *Report) brokerKeys() string {
 	var b text.Markup
 	for i, id := range r.Nodes {
-		b.Add(`<span><i style="background:var(%s)"></i>node %d (broker %d)</span>`, nodeColor(i), i, id)
+		b.Add(`<span><i style="background:var(%s)"></i>node %d</span>`, nodeColor(i), id)
 	}
 	return b.String()
 }
@@ -97,12 +97,12 @@ func (r *Report) eventRows() string {
 			b.Add(" <code>%s</code>", e.Target)
 		}
 		b.Add(`</td><td class="n">%s</td><td class="n">%.1f s</td><td class="n">%.1f s</td><td class="n">%s</td><td class="mute">%s</td></tr>`+"\n",
-			nodeList(e.Nodes), e.Began, e.Ended, strikes, why)
+			nodeList(e.NodeIDs), e.Began, e.Ended, strikes, why)
 	}
 	return b.String()
 }
 
-func nodeList(nodes []int) string {
+func nodeList(nodes []int32) string {
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(nodes), "[]"), " ", ", ")
 }
 
@@ -331,7 +331,7 @@ func (c *charts) leaders() string {
 				y += h
 			}
 			for node, id := range c.r.Nodes {
-				bar(l.By[id], nodeColor(node), fmt.Sprintf("node %d", node))
+				bar(l.By[id], nodeColor(node), fmt.Sprintf("node %d", id))
 			}
 			bar(l.None, "--line", "none known")
 		}
@@ -362,7 +362,7 @@ func (c *charts) faults() string {
 				color = "--fault"
 			}
 			b.Add(`<rect x="%.1f" y="%.1f" width="%.1f" height="%g" rx="4" fill="var(%s)" opacity=".85"><title>%d: %s on node %s, %.1f s to %.1f s</title></rect>`,
-				c.x(e.Began), y+3, max(3, c.x(e.Ended)-c.x(e.Began)), laneHeight-6, color, e.ID, name, nodeList(e.Nodes), e.Began, e.Ended)
+				c.x(e.Began), y+3, max(3, c.x(e.Ended)-c.x(e.Began)), laneHeight-6, color, e.ID, name, nodeList(e.NodeIDs), e.Began, e.Ended)
 		}
 		for i, name := range lanes {
 			b.Add(`<text x="%g" y="%g" style="fill:var(--ink);paint-order:stroke;stroke:var(--card);stroke-width:3px">%s</text>`,

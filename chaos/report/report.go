@@ -60,13 +60,14 @@ type Gaps struct {
 
 // Event is a fault that happened, or was to happen.
 type Event struct {
-	ID     int     `json:"id"`
-	Fault  string  `json:"fault"`
-	Target string  `json:"target,omitempty"`
-	Nodes  []int   `json:"nodes"` // node numbers
-	Began  float64 `json:"began"` // seconds since the timeline begins
-	Ended  float64 `json:"ended"`
-	Seed   uint64  `json:"seed"`
+	ID      int     `json:"id"`
+	Fault   string  `json:"fault"`
+	Target  string  `json:"target,omitempty"`
+	Nodes   []int   `json:"nodes"`    // indexes into Report.Nodes
+	NodeIDs []int32 `json:"node_ids"` // IDs of the same nodes when the event began
+	Began   float64 `json:"began"`    // seconds since the timeline begins
+	Ended   float64 `json:"ended"`
+	Seed    uint64  `json:"seed"`
 	// Strikes is how often an injected fault has struck.
 	Strikes uint64 `json:"strikes"`
 	// Skipped is why it did not happen.

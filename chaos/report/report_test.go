@@ -24,8 +24,8 @@ func sample(t *testing.T) *Report {
 		Scenario: s, Seed: 7, Command: "chronik chaos run some-thing --seed 7", Began: time.Unix(0, 0), Took: 30, Healed: 20, Recovered: 0.25,
 		Counts: history.Counts{Acked: 12345, Failed: 3, Commits: 4, Polled: 5}, Read: 12346, Reads: 4, Maybe: 1,
 		Events: []Event{
-			{ID: 1, Fault: "kill", Nodes: []int{1}, Began: 2, Ended: 4},
-			{ID: 2, Fault: "stall", Target: "partition/<b>", Nodes: []int{0, 2}, Began: 5, Ended: 6, Strikes: 9},
+			{ID: 1, Fault: "kill", Nodes: []int{1}, NodeIDs: []int32{1}, Began: 2, Ended: 4},
+			{ID: 2, Fault: "stall", Target: "partition/<b>", Nodes: []int{0, 2}, NodeIDs: []int32{3, 2}, Began: 5, Ended: 6, Strikes: 9},
 			{ID: 3, Fault: "kill", Nodes: []int{}, Skipped: "1 nodes are down already"},
 		},
 		Violations: []history.Violation{},
@@ -37,6 +37,14 @@ func sample(t *testing.T) *Report {
 		r.Leads = append(r.Leads, Leads{At: float64(i) / 4, By: map[int32]int{1: 2, 3: 1}, None: i % 2})
 	}
 	return r
+}
+
+func TestPageNamesNodesByID(t *testing.T) {
+	t.Parallel()
+	var b strings.Builder
+	require.NoError(t, sample(t).HTML(&b))
+	require.Contains(t, b.String(), "on node 3, 2,")
+	require.NotContains(t, b.String(), "node 0")
 }
 
 // Goal: the page is whole, needs nothing from elsewhere, and shows texts as texts.

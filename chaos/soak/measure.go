@@ -83,7 +83,7 @@ func (s *soak) look(ctx context.Context, node int) (f figures, err error) {
 		name, value, _ := strings.Cut(lines.Text(), " ")
 		if to := wanted[name]; to != nil {
 			if *to, err = strconv.ParseFloat(value, 64); err != nil {
-				return f, fmt.Errorf("metric %s of node %d: %w", name, node, err)
+				return f, fmt.Errorf("metric %s of node %d: %w", name, s.c.ID(node), err)
 			}
 			delete(wanted, name)
 		}
@@ -92,7 +92,7 @@ func (s *soak) look(ctx context.Context, node int) (f figures, err error) {
 		return f, err
 	}
 	if len(wanted) > 0 {
-		return f, fmt.Errorf("node %d lacks %d of the metrics that are needed", node, len(wanted))
+		return f, fmt.Errorf("node %d does not export %d of the required metrics", s.c.ID(node), len(wanted))
 	}
 	err = filepath.WalkDir(s.c.Dir(node), func(_ string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {

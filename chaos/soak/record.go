@@ -92,7 +92,7 @@ func (n *round) line(spent time.Duration) string {
 		plural(n.Faults, "fault"), plural(n.Kills, "kill"), plural(len(n.Violations), "violation"))
 	for _, name := range slices.Sorted(maps.Keys(n.Nodes)) {
 		f := n.Nodes[name]
-		fmt.Fprintf(&b, " | %s: heap %.0f MB, %.0f goroutines, %.0f files, disk %.0f MB", name, f.Heap/1e6, f.Goroutines, f.Files, f.Disk/1e6)
+		fmt.Fprintf(&b, " | node %s: heap %.0f MB, %.0f goroutines, %.0f files, disk %.0f MB", name, f.Heap/1e6, f.Goroutines, f.Files, f.Disk/1e6)
 	}
 	return b.String()
 }

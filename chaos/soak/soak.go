@@ -108,7 +108,7 @@ func (s *soak) round(ctx context.Context, n *round) error {
 		return err
 	}
 	for i := victim + 1; i < nodes; i++ {
-		if n.Nodes[strconv.Itoa(i)], err = s.measure(ctx, i); err != nil {
+		if n.Nodes[strconv.Itoa(int(s.c.ID(i)))], err = s.measure(ctx, i); err != nil {
 			return err
 		}
 	}

@@ -62,7 +62,7 @@ func Replicas(ctx context.Context, cl *kgo.Client, topics ...string) ([]Replica,
 }
 
 // String names the partition and the broker.
-func (r *Replica) String() string { return fmt.Sprintf("%v on broker %d", r.Partition, r.Broker) }
+func (r *Replica) String() string { return fmt.Sprintf("%v on node %d", r.Partition, r.Broker) }
 
 // AsLeader returns the same replica, readable only while it is the leader.
 func (r *Replica) AsLeader() *Replica {

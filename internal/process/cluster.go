@@ -50,14 +50,23 @@ type Cluster struct {
 
 // member is one node, whether it runs or not. Only Readdress changes its addresses.
 type member struct {
-	name    string
-	founder bool // one of those that form the cluster
-	gone    bool // removed from the cluster for good
+	name    string // of its data directory and rack
+	founder bool   // one of those that form the cluster
+	gone    bool   // removed from the cluster for good
 	addrs   map[string]string
 	dir     string
-	id      int32 // broker id; valid once it was ready
+	id      int32 // node ID; 0 until it was ready once
+	wiped   bool  // it has lost its data and may return with another ID
 	process *Node
 	old     bool // its process runs Options.FirstBinary
+}
+
+// String names the node as 'chronik cluster status' does, or by its directory until it has an ID.
+func (m *member) String() string {
+	if m.id == 0 {
+		return "the new node in directory " + m.name
+	}
+	return fmt.Sprintf("node %d", m.id)
 }
 
 // listeners of a node, and their default ports, which it has in a namespace.
@@ -204,7 +213,7 @@ func (c *Cluster) AwaitReady(ctx context.Context, nodes ...int) error {
 
 func (c *Cluster) awaitReady(ctx context.Context, m *member) error {
 	if err := m.process.AwaitReady(ctx); err != nil {
-		return fmt.Errorf("node %s: %w", m.name, err)
+		return fmt.Errorf("%v: %w", m, err)
 	}
 	if err := m.learn(); err != nil {
 		return err
@@ -215,7 +224,7 @@ func (c *Cluster) awaitReady(ctx context.Context, m *member) error {
 			continue
 		}
 		if !slices.ContainsFunc(c.opts.Flags, func(f string) bool { return strings.HasPrefix(f, "--"+l.name+"-addr") }) {
-			return fmt.Errorf("node %s: its %s address is %s, expected %s", m.name, l.name, got, m.addrs[l.name])
+			return fmt.Errorf("%v: its %s address is %s, expected %s", m, l.name, got, m.addrs[l.name])
 		}
 		m.addrs[l.name] = got // the caller's flags override the assigned address
 	}
@@ -247,7 +256,7 @@ func (c *Cluster) Stop(ctx context.Context, nodes ...int) error {
 func (c *Cluster) describe(nodes []int, errs []error) error {
 	for n, i := range nodes {
 		if errs[n] != nil {
-			errs[n] = fmt.Errorf("node %s: %w", c.nodes[i].name, errs[n])
+			errs[n] = fmt.Errorf("%v: %w", c.nodes[i], errs[n])
 		}
 	}
 	return errors.Join(errs...)
@@ -277,17 +286,25 @@ func (c *Cluster) Reload() {
 func (c *Cluster) Size() int { return len(c.nodes) }
 
 // ID returns the broker id of a node that was ready once.
-func (c *Cluster) ID(i int) int32 { return c.nodes[i].id }
+func (c *Cluster) ID(i int) int32 {
+	if c.nodes[i].wiped {
+		return 0
+	}
+	return c.nodes[i].id
+}
+
+// LastID is like ID, but returns the previous ID between Forget and Learn.
+func (c *Cluster) LastID(i int) int32 { return c.nodes[i].id }
 
 // Forget lets a node that has lost its data come back as another broker. [Cluster.Learn]
 // learns which, once it serves.
-func (c *Cluster) Forget(i int) { c.nodes[i].id = 0 }
+func (c *Cluster) Forget(i int) { c.nodes[i].wiped = true }
 
 // Learn learns the broker id of a node that has said that it serves.
 func (c *Cluster) Learn(i int) error {
 	m := c.nodes[i]
 	if m.process.Fact("node_id") == "" {
-		return fmt.Errorf("node %s does not serve yet", m.name)
+		return fmt.Errorf("%v is not ready yet", m)
 	}
 	return m.learn()
 }
@@ -296,12 +313,12 @@ func (c *Cluster) Learn(i int) error {
 func (m *member) learn() error {
 	id, err := strconv.ParseInt(m.process.Fact("node_id"), 10, 32)
 	if err != nil {
-		return fmt.Errorf("node %s: its ready line names no node_id: %w", m.name, err)
+		return fmt.Errorf("%v: the ready line has no valid node_id: %w", m, err)
 	}
-	if m.id != 0 && m.id != int32(id) {
-		return fmt.Errorf("node %s was broker %d and comes back as broker %d", m.name, m.id, id)
+	if m.id != 0 && !m.wiped && m.id != int32(id) {
+		return fmt.Errorf("%v restarted with a different node ID, %d", m, id)
 	}
-	m.id = int32(id)
+	m.id, m.wiped = int32(id), false
 	return nil
 }
 
@@ -310,8 +327,8 @@ func (c *Cluster) Dismiss(i int) { c.nodes[i].gone = true }
 
 // ByID returns the number of the node with that broker id, or -1.
 func (c *Cluster) ByID(id int32) int {
-	for i, m := range c.nodes {
-		if m.id == id {
+	for i := range c.nodes {
+		if c.ID(i) == id {
 			return i
 		}
 	}
@@ -348,7 +365,7 @@ func (c *Cluster) Seeds() []string {
 func (c *Cluster) Check(nodes ...int) error {
 	for _, i := range nodes {
 		if m := c.nodes[i]; !m.process.Running() {
-			return fmt.Errorf("node %s: %w", m.name, m.process.Ended())
+			return fmt.Errorf("%v: %w", m, m.process.Ended())
 		}
 	}
 	return nil
@@ -359,7 +376,7 @@ func (c *Cluster) Logs() string {
 	var b strings.Builder
 	for _, m := range c.nodes {
 		if m.process != nil {
-			fmt.Fprintf(&b, "--- the end of the log of %s (broker %d), running: %v\n%s\n", m.name, m.id, m.process.Running(), m.process.Log())
+			fmt.Fprintf(&b, "--- log tail of %v (directory %s), running: %v\n%s\n", m, m.name, m.process.Running(), m.process.Log())
 		}
 	}
 	return b.String()

@@ -2,10 +2,10 @@ package access
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -58,17 +58,21 @@ var aliases = map[string]string{
 // A backslash at the end of a line joins the next one to it. So the line of a secret could get into
 // one of the values that messages quote.
 var (
-	quoted     = []string{Protocol, Bootstrap, Mechanism, User, TrustFile, CertFile, KeyFile, storeFile, tokenURL, endpointCA}
+	quoted     = []string{Protocol, Bootstrap, AdminServers, AdminPlaintext, Mechanism, User, TrustFile, CertFile, KeyFile, storeFile, tokenURL, endpointCA}
 	secretLine = regexp.MustCompile(`(sasl|ssl)\.([a-z]+\.)?(password|jaas\.config|key|key\.pem)[\s=:]|client\.secret[\s=:]`)
 )
 
-// ReadFile reads a properties file as Java's clients do. What is no business of a
-// connection in it, such as acks, has no effect.
+// ReadFile reads a properties file as Java clients do.
 func ReadFile(path string) (Settings, error) {
 	raw, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
+	return Parse(path, raw)
+}
+
+// Parse is ReadFile for a file's content. The path is used in errors.
+func Parse(path string, raw []byte) (s Settings, err error) {
 	if raw, err = text.DecodeVerbatim(raw); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -77,7 +81,7 @@ func ReadFile(path string) (Settings, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s is no properties file with a line KEY=VALUE for each setting", path) // the error may quote a secret
 	}
-	s := make(Settings, all.Len())
+	s = make(Settings, all.Len())
 	for _, key := range all.Keys() {
 		value, _ := all.Get(key)
 		if strings.HasPrefix(key, "\x00") {
@@ -91,8 +95,11 @@ func ReadFile(path string) (Settings, error) {
 		}
 		s[key] = strings.TrimRight(value, " \t")
 	}
-	if err := s.readJAAS(); err != nil {
+	if err := cmp.Or(s.readJAAS(), s.checkTypos(), s.RequirePrefixes(s[Bootstrap])); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	if brokers, ok := s[Bootstrap]; ok {
+		s[Bootstrap] = TrimProtocols(brokers)
 	}
 	return s, nil
 }
@@ -114,31 +121,6 @@ func plainSpaces(raw []byte) []byte {
 	})
 }
 
-// ProfilePath returns where the settings of a profile are.
-func ProfilePath(name string) (string, error) {
-	if name != filepath.Base(name) || strings.HasPrefix(name, ".") {
-		return "", fmt.Errorf("%q is no name of a profile", name)
-	}
-	dir, err := os.UserConfigDir()
-	if err != nil {
-		return "", fmt.Errorf("no directory for profiles: %w", err)
-	}
-	return filepath.Join(dir, "chronik", name+".properties"), nil
-}
-
-// Profiles returns the names of all profiles.
-func Profiles() []string {
-	path, err := ProfilePath("any")
-	if err != nil {
-		return nil
-	}
-	files, _ := filepath.Glob(filepath.Join(filepath.Dir(path), "*.properties"))
-	for i := range files {
-		files[i] = strings.TrimSuffix(filepath.Base(files[i]), ".properties")
-	}
-	return files
-}
-
 // jaasOption is one option of a login module: NAME=VALUE, the value in quotes if it is
 // more than a word.
 var jaasOption = regexp.MustCompile(`([\w.]+)\s*=\s*("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|[^\s;"']+)`)
@@ -156,7 +138,8 @@ func (s Settings) readJAAS() error {
 	if !ok || strings.TrimSpace(entry) == "" {
 		return nil
 	}
-	module, options, _ := strings.Cut(strings.TrimSpace(entry), " ")
+	module := strings.Fields(entry)[0]
+	_, options, _ := strings.Cut(entry, module)
 	module = module[strings.LastIndexByte(module, '.')+1:]
 	switch module {
 	case "PlainLoginModule", "ScramLoginModule", oauthModule:
@@ -227,8 +210,8 @@ func (s Settings) protocol() (encrypted, login bool, err error) {
 	}
 }
 
-// Demand adds encryption or a login to what the protocol is already.
-func (s Settings) Demand(encrypted, login bool) error {
+// Require adds encryption or a login to what the protocol is already.
+func (s Settings) Require(encrypted, login bool) error {
 	e, l, err := s.protocol()
 	if err != nil {
 		return err

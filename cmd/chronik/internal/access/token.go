@@ -54,7 +54,7 @@ func (s Settings) UseToken(file, token string) error {
 	delete(s, User)
 	delete(s, Password)
 	s[Mechanism], s[tokenFile], s[tokenValue] = oauth.Mechanism, file, token
-	return s.Demand(false, true)
+	return s.Require(false, true)
 }
 
 // WantsToken reports whether the mechanism is OAUTHBEARER.

@@ -8,11 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
@@ -21,11 +19,6 @@ import (
 	"chronik/cmd/chronik/internal/access"
 	"chronik/protocol/adminapi"
 )
-
-// Delete deletes path and reads the answer into out.
-func (f *AdminFlags) Delete(ctx context.Context, path string, out any) error {
-	return f.do(ctx, http.MethodDelete, path, nil, out)
-}
 
 const (
 	DefaultAdmin     = "127.0.0.1:9644"
@@ -46,16 +39,29 @@ type AdminFlags struct {
 	Plaintext bool // use plain HTTP regardless of the TLS settings
 }
 
+// Add defines the flags on cmd. jsonUsage is the help text of --json.
 func (f *AdminFlags) Add(cmd *cobra.Command, jsonUsage string) {
-	cmd.Flags().StringVar(&f.Addr, "admin", "", "admin address of any node, HOST[:PORT] (or CHRONIK_ADMIN; default "+DefaultAdmin+")")
+	cmd.Flags().StringVar(&f.Addr, "admin", "", "admin API of any node, `HOST[:PORT]` (or CHRONIK_ADMIN; default "+DefaultAdmin+")")
 	cmd.Flags().BoolVar(&f.JSON, "json", false, jsonUsage)
 	cmd.Flags().BoolVar(&f.Plaintext, "admin-plaintext", false,
 		"reach the admin API over plain HTTP, credentials included, even if the client settings use TLS (or CHRONIK_ADMIN_PLAINTEXT=true)")
-	f.Access.add(cmd)
+	f.Access.api, f.Access.address = adminAPI, &f.Addr
+	f.Access.add(cmd, "admin", "admin-plaintext")
 }
 
-// Send sends a request with the command's TLS settings and credentials. An explicit --tls
-// overrides CHRONIK_ADMIN_PLAINTEXT.
+// usesPlaintext reports whether the user chose plain HTTP. An explicit --tls overrides the settings
+// file and the environment. A file on the command line that lists its admin API overrides the
+// environment.
+func (f *AdminFlags) usesPlaintext() bool {
+	value := os.Getenv(EnvPrefix + "ADMIN_PLAINTEXT")
+	if t := f.Access.target; t != nil && (value == "" || t.file.origin == onCommandLine && t.file.Settings[access.AdminServers] != "") {
+		value = t.file.Settings[access.AdminPlaintext]
+	}
+	chosen, _ := strconv.ParseBool(value)
+	return f.Plaintext || chosen && !f.Access.TLS
+}
+
+// Send sends a request with the command's TLS settings and credentials.
 func (f *AdminFlags) Send(req *http.Request, wait time.Duration) (*http.Response, error) {
 	if f.Plaintext && f.Access.TLS {
 		return nil, Usagef("only one of --tls and --admin-plaintext can be given")
@@ -65,7 +71,7 @@ func (f *AdminFlags) Send(req *http.Request, wait time.Duration) (*http.Response
 		return nil, err
 	}
 	do := client.Do
-	if fromEnv, _ := strconv.ParseBool(os.Getenv(EnvPrefix + "ADMIN_PLAINTEXT")); f.Plaintext || fromEnv && !f.Access.TLS {
+	if f.usesPlaintext() {
 		do = client.DoPlaintext
 	}
 	resp, err := do(req)
@@ -75,50 +81,23 @@ func (f *AdminFlags) Send(req *http.Request, wait time.Duration) (*http.Response
 	case errors.Is(err, access.ErrNoTLS), errors.Is(err, access.ErrExposed):
 		return nil, fmt.Errorf("cannot use the admin API at %s: %w", req.URL.Host, err)
 	}
+	if isKafkaPort(req.Context(), req.URL.Host, client, err) {
+		return nil, fmt.Errorf("%s is a Kafka port, not the admin API, whose default port is %s; check %s", req.URL.Host, DefaultAdminPort, f.Access.source(adminAPI))
+	}
 	if why := f.Access.refusal(err); why != "" {
 		err = errors.New(why)
 	}
-	return nil, adminUnreachable(req.URL.Host, wait, err)
-}
-
-// Addresses returns the admin APIs to use, with ports: those of the flag, or else of CHRONIK_ADMIN,
-// or else that of a node configured by this environment, or else the default.
-func (f *AdminFlags) Addresses() ([]string, error) {
-	all, err := Addresses(cmp.Or(f.Addr, os.Getenv(EnvPrefix+"ADMIN"), OwnAdminAddress(os.Getenv(EnvPrefix+"ADMIN_ADDR")), DefaultAdmin), DefaultAdminPort)
-	if err != nil {
-		return nil, Usagef("--admin: %w", err)
-	}
-	return all, nil
-}
-
-// OwnAdminAddress returns where this machine reaches an admin API that listens at an address,
-// empty if that is unknown.
-func OwnAdminAddress(listen string) string {
-	host, port, err := net.SplitHostPort(strings.TrimSpace(listen))
-	if err != nil || port == "0" {
-		return ""
-	}
-	if host == "" || net.ParseIP(host).IsUnspecified() {
-		host = "127.0.0.1" // Go's wildcard listeners accept IPv4 and IPv6
-	}
-	return net.JoinHostPort(host, port)
-}
-
-// Address returns the only one of them.
-func (f *AdminFlags) Address() (string, error) {
-	all, err := f.Addresses()
-	if err == nil && len(all) > 1 {
-		err = Usagef("--admin names %d addresses, one is enough here", len(all))
-	}
-	if err != nil {
-		return "", err
-	}
-	return all[0], nil
+	return nil, f.unreachable(req.URL.Host, wait, err)
 }
 
 // Get reads path into out.
 func (f *AdminFlags) Get(ctx context.Context, path string, out any) error {
 	return f.do(ctx, http.MethodGet, path, nil, out)
+}
+
+// Delete deletes path and reads the answer into out.
+func (f *AdminFlags) Delete(ctx context.Context, path string, out any) error {
+	return f.do(ctx, http.MethodDelete, path, nil, out)
 }
 
 // Post sends in to path and reads the answer into out.
@@ -161,7 +140,7 @@ func (f *AdminFlags) do(ctx context.Context, method, path string, body []byte, o
 	defer resp.Body.Close()
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, responseBytesMax))
 	if err != nil {
-		return adminUnreachable(addr, wait, err)
+		return f.unreachable(addr, wait, err)
 	}
 	if resp.StatusCode == http.StatusOK {
 		if err := decodeResponse(raw, out); err != nil {
@@ -189,8 +168,8 @@ func (f *AdminFlags) do(ctx context.Context, method, path string, body []byte, o
 	return err
 }
 
-// adminUnreachable explains why a node did not answer.
-func adminUnreachable(addr string, wait time.Duration, err error) error {
+// unreachable explains why a node did not respond.
+func (f *AdminFlags) unreachable(addr string, wait time.Duration, err error) error {
 	var errno syscall.Errno
 	switch {
 	case errors.As(err, &errno):
@@ -198,7 +177,7 @@ func adminUnreachable(addr string, wait time.Duration, err error) error {
 	case errors.Is(err, context.DeadlineExceeded):
 		err = fmt.Errorf("no answer within %v", wait)
 	}
-	return UnreachableError{fmt.Errorf("no node answers at %s: %w; is it running, and is --admin right?", addr, err)}
+	return UnreachableError{fmt.Errorf("no node answers at %s: %w; check that it is running, and check %s", addr, err, f.Access.source(adminAPI))}
 }
 
 // TransferProgress asks how far copies of replicas and moves of partitions are. It is empty if there

@@ -69,7 +69,9 @@ func FlagError(cmd *cobra.Command, err error) error {
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		var names []string
 		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
-		if near := text.Nearest(unknown.GetSpecifiedName(), names); near != "" && unknown.GetSpecifiedShortnames() == "" {
+		if hint := foreignFlagHint(cmd, unknown.GetSpecifiedName()); hint != "" {
+			err = fmt.Errorf("%w; %s", err, hint)
+		} else if near := text.Nearest(unknown.GetSpecifiedName(), names); near != "" && unknown.GetSpecifiedShortnames() == "" {
 			err = fmt.Errorf("%w, did you mean --%s?", err, near)
 		}
 	} else if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {

@@ -1,17 +1,20 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -19,8 +22,10 @@ import (
 	"chronik/protocol/text"
 )
 
-// AccessFlags say how a command reaches a cluster that asks who it is. The settings come
-// from a file, and the flags go before it.
+// ConnectionGroup is the title of the flags that select a cluster and authenticate to it.
+const ConnectionGroup = "Connection"
+
+// AccessFlags are the TLS and SASL settings of a command. Flags override the settings file.
 type AccessFlags struct {
 	Config, profile                   string
 	TLS                               bool
@@ -28,22 +33,65 @@ type AccessFlags struct {
 	user, passwordFile, saslMechanism string
 	tokenFile                         string
 
-	settings access.Settings // once they are read
-	Made     *access.Client
+	Made *access.Client // cached by Client
+
+	cmd     *cobra.Command // receives warnings; may be nil
+	api     api
+	address *string // the value of --bootstrap or --admin
+	target  *target // cached by resolve, because a file may be a pipe
+	chosen  string  // Config when target was resolved
 }
 
-func (f *AccessFlags) add(cmd *cobra.Command) {
-	fl := cmd.Flags()
-	fl.StringVar(&f.Config, "command-config", "", "properties `file` of a Kafka client with the settings of the connection (or CHRONIK_COMMAND_CONFIG)")
-	fl.StringVar(&f.profile, "profile", "", "`name` of such a file NAME.properties in ~/.config/chronik (or CHRONIK_PROFILE)")
-	fl.BoolVar(&f.TLS, "tls", false, "encrypt the connection")
-	fl.StringVar(&f.CA, "tls-ca", "", "`file` with the authority that vouches for the brokers (default: those that the system trusts)")
-	fl.StringVar(&f.Cert, "tls-cert", "", "PEM `file` with the client's own certificate")
-	fl.StringVar(&f.key, "tls-key", "", "PEM `file` with its key (default: in --tls-cert)")
-	fl.StringVar(&f.user, "sasl-user", "", "`name` of the user to log in as")
-	fl.StringVar(&f.passwordFile, "sasl-password-file", "", "`file` with the user's password (or CHRONIK_SASL_PASSWORD; default: the terminal asks)")
-	fl.StringVar(&f.saslMechanism, "sasl-mechanism", "", access.DefaultMechanism+", SCRAM-SHA-256, PLAIN or OAUTHBEARER (default "+access.DefaultMechanism+")")
+// add defines the flags, and groups them in help with the caller's address flags.
+func (f *AccessFlags) add(cmd *cobra.Command, addressFlags ...string) {
+	f.cmd = cmd
+	fl := pflag.NewFlagSet("", pflag.ContinueOnError)
+	fl.StringVar(&f.Config, "command-config", "", "Kafka client properties `file` with addresses and credentials (or CHRONIK_COMMAND_CONFIG)")
+	fl.StringVar(&f.profile, "profile", "", "`name` of the profile with addresses and credentials; see 'chronik profile' (or CHRONIK_PROFILE)")
+	fl.BoolVar(&f.TLS, "tls", false, "connect with TLS")
+	fl.StringVar(&f.CA, "tls-ca", "", "`file` with the CA of the cluster's certificates (default: the system's CAs)")
+	fl.StringVar(&f.Cert, "tls-cert", "", "PEM `file` with the client certificate")
+	fl.StringVar(&f.key, "tls-key", "", "PEM `file` with the client certificate's key (default: the --tls-cert file)")
+	fl.StringVar(&f.user, "sasl-user", "", "`name` of the SASL user")
+	fl.StringVar(&f.passwordFile, "sasl-password-file", "", "`file` with the SASL password (or the password in CHRONIK_SASL_PASSWORD; default: prompt)")
+	fl.StringVar(&f.saslMechanism, "sasl-mechanism", "", "SASL `mechanism`: SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER (default "+access.DefaultMechanism+")")
 	fl.StringVar(&f.tokenFile, "oauth-token-file", "", "`file` with an OAuth access token, reread for each authentication (or CHRONIK_OAUTH_TOKEN_FILE, or the token in CHRONIK_OAUTH_TOKEN)")
+	fl.VisitAll(func(flag *pflag.Flag) {
+		cmd.Flags().AddFlag(flag)
+		addressFlags = append(addressFlags, flag.Name)
+	})
+	FlagGroup(cmd.Flags(), ConnectionGroup, addressFlags...)
+}
+
+// resolve returns the command's target, given the API that it uses and its address flag.
+func (f *AccessFlags) resolve(a api, address string) (*target, error) {
+	if f.target != nil && f.chosen == f.Config {
+		return f.target, nil
+	}
+	file, err := readSettingsFile(f.Config, f.profile, address+a.fromEnvironment() != "")
+	if err != nil {
+		return nil, &UsageError{Err: err}
+	}
+	t, err := chooseTarget(a, address, file)
+	if err == nil && f.cmd != nil {
+		if t.warning != "" {
+			text.Fprintf(f.cmd.ErrOrStderr(), "warning: %s\n", t.warning)
+		}
+		err = applyOtherKeys(f.cmd, &t.file)
+	}
+	if err != nil {
+		return nil, &UsageError{Err: err}
+	}
+	f.target, f.chosen = &t, f.Config
+	return f.target, nil
+}
+
+// source returns where the command's addresses come from, for a message.
+func (f *AccessFlags) source(a api) string {
+	if f.target == nil {
+		return a.flag
+	}
+	return f.target.source
 }
 
 // Given tells if the command line has one of these flags.
@@ -56,11 +104,11 @@ func (f *AccessFlags) Client() (*access.Client, error) {
 	if f.Made != nil {
 		return f.Made, nil
 	}
-	var err error
-	if f.settings, err = f.Read(); err != nil {
+	settings, err := f.Read()
+	if err != nil {
 		return nil, &UsageError{Err: err}
 	}
-	if f.Made, err = f.settings.Client(); err != nil {
+	if f.Made, err = settings.Client(); err != nil {
 		return nil, &UsageError{Err: err}
 	}
 	return f.Made, nil
@@ -109,8 +157,17 @@ func (f *AccessFlags) refusal(err error) string {
 
 // Read returns the settings of all sources.
 func (f *AccessFlags) Read() (access.Settings, error) {
-	s, err := f.readFile()
+	var address string
+	if f.address != nil {
+		address = *f.address
+	}
+	t, err := f.resolve(cmp.Or(f.api, kafkaAPI), address)
 	if err != nil {
+		return nil, err
+	}
+	s := access.Settings{}
+	maps.Copy(s, t.file.Settings)
+	if err := s.RequirePrefixes(t.addresses); err != nil {
 		return nil, err
 	}
 	if f.user != "" && f.user != s[access.User] {
@@ -126,10 +183,10 @@ func (f *AccessFlags) Read() (access.Settings, error) {
 	if err := f.token(s); err != nil {
 		return nil, err
 	}
-	if err := s.Demand(f.TLS || f.CA+f.Cert+f.key != "", f.user+f.saslMechanism+f.passwordFile != ""); err != nil {
+	if err := s.Require(f.TLS || f.CA+f.Cert+f.key != "", f.user+f.saslMechanism+f.passwordFile != ""); err != nil {
 		return nil, err
 	}
-	return s, f.password(s)
+	return s, f.password(s, t.file.origin == onCommandLine && t.file.namesCluster())
 }
 
 // token selects a token as the credentials. The flag replaces those of a properties file. The
@@ -147,43 +204,15 @@ func (f *AccessFlags) token(s access.Settings) error {
 	return nil
 }
 
-// readFile reads the file that a flag or a variable names.
-func (f *AccessFlags) readFile() (access.Settings, error) {
-	config, profile := f.Config, f.profile
-	switch {
-	case config != "" && profile != "":
-		return nil, errors.New("only one of --command-config and --profile can be given")
-	case config+profile == "":
-		config, profile = os.Getenv(EnvPrefix+"COMMAND_CONFIG"), os.Getenv(EnvPrefix+"PROFILE")
-	}
-	if config != "" {
-		return access.ReadFile(config)
-	}
-	if profile == "" {
-		return access.Settings{}, nil
-	}
-	path, err := access.ProfilePath(profile)
-	if err != nil {
-		return nil, err
-	}
-	s, err := access.ReadFile(path)
-	if errors.Is(err, os.ErrNotExist) {
-		if near := text.Nearest(profile, access.Profiles()); near != "" {
-			return nil, fmt.Errorf("there is no profile %q, did you mean %q?", profile, near)
-		}
-		return nil, fmt.Errorf("there is no profile %q: its file would be %s", profile, path)
-	}
-	return s, err
-}
-
-// password adds the user's, if the settings lack it or the command line knows better.
-func (f *AccessFlags) password(s access.Settings) error {
+// password sets the password from the flag, the environment or a prompt. With keep, a password in
+// the file takes precedence over the environment, which may be meant for another cluster.
+func (f *AccessFlags) password(s access.Settings, keep bool) error {
 	if f.passwordFile != "" {
 		password, err := ReadSecret(f.passwordFile, nil)
 		s[access.Password] = password
 		return err
 	}
-	if variable := os.Getenv(EnvPrefix + "SASL_PASSWORD"); variable != "" && s[access.User] != "" {
+	if variable := os.Getenv(EnvPrefix + "SASL_PASSWORD"); variable != "" && s[access.User] != "" && (!keep || s[access.Password] == "") {
 		s[access.Password] = variable
 	}
 	if !s.WantsPassword() {

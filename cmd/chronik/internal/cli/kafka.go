@@ -1,12 +1,10 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"syscall"
 	"time"
 
@@ -44,34 +42,43 @@ type ClientFlags struct {
 	Access    AccessFlags
 }
 
+// Add defines the flags on cmd. jsonUsage is the help text of --json.
 func (f *ClientFlags) Add(cmd *cobra.Command, jsonUsage string) {
-	cmd.Flags().StringVarP(&f.Bootstrap, "bootstrap", "b", "", "brokers to connect to, HOST[:PORT],... (or CHRONIK_BOOTSTRAP; default "+DefaultBootstrap+")")
+	cmd.Flags().StringVarP(&f.Bootstrap, "bootstrap", "b", "", "brokers to connect to, `HOST[:PORT],...` (or CHRONIK_BOOTSTRAP; default "+DefaultBootstrap+")")
 	cmd.Flags().BoolVar(&f.JSON, "json", false, jsonUsage)
-	f.Access.add(cmd)
+	f.Access.api, f.Access.address = kafkaAPI, &f.Bootstrap
+	f.Access.add(cmd, "bootstrap")
 }
 
-// Brokers returns the address list: the flag, or else the variable, or else that of the
-// file with the client's settings, or else the default.
+// Brokers returns the target's brokers for a message, or "" if Seeds fails to determine them.
 func (f *ClientFlags) Brokers() string {
-	return cmp.Or(f.Bootstrap, os.Getenv(EnvPrefix+"BOOTSTRAP"), f.Access.settings[access.Bootstrap], DefaultBootstrap)
+	t, err := f.Access.resolve(kafkaAPI, f.Bootstrap)
+	if err != nil {
+		return ""
+	}
+	return t.addresses
 }
 
-// Seeds returns the addresses to connect to, each with a port.
+// Seeds returns the target's brokers, each with a port.
 func (f *ClientFlags) Seeds() ([]string, error) {
-	seeds, err := Addresses(f.Brokers(), DefaultPort)
+	t, err := f.Access.resolve(kafkaAPI, f.Bootstrap)
 	if err != nil {
-		return nil, Usagef("--bootstrap: %w", err)
+		return nil, err
+	}
+	seeds, err := Addresses(access.TrimProtocols(t.addresses), DefaultPort)
+	if err != nil {
+		return nil, Usagef("%s: %w", t.source, err)
 	}
 	return seeds, nil
 }
 
 // Connect returns a client for a cluster of which a broker has answered.
 func (f *ClientFlags) Connect(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
-	client, err := f.Access.Client()
+	seeds, err := f.Seeds()
 	if err != nil {
 		return nil, err
 	}
-	seeds, err := f.Seeds()
+	client, err := f.Access.Client()
 	if err != nil {
 		return nil, err
 	}
@@ -183,7 +190,7 @@ func (f *ClientFlags) Unreachable(bootstrap string, err error) error {
 	case errors.Is(err, context.DeadlineExceeded):
 		err = fmt.Errorf("no answer within %v", ConnectTimeout)
 	}
-	return fmt.Errorf("no broker can be reached at %s: %w; is it running, and is --bootstrap right?", bootstrap, err)
+	return fmt.Errorf("no broker can be reached at %s: %w; check that it is running, and check %s", bootstrap, err, f.Access.source(kafkaAPI))
 }
 
 // WithTransactionClient is withClient for commands that need transactions.

@@ -19,6 +19,7 @@ import (
 	"chronik/cmd/chronik/internal/dump"
 	"chronik/cmd/chronik/internal/group"
 	"chronik/cmd/chronik/internal/produce"
+	"chronik/cmd/chronik/internal/profile"
 	"chronik/cmd/chronik/internal/secure"
 	"chronik/cmd/chronik/internal/sim"
 	"chronik/cmd/chronik/internal/start"
@@ -52,11 +53,34 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 74 the node's storage failed.`,
 		&cobra.Group{ID: cli.GroupNode, Title: "Node commands:"},
 		&cobra.Group{ID: cli.GroupClient, Title: "Client commands (for any Kafka broker):"},
 	)
-	root.AddCommand(start.Command(chaos.OwnProcess{}), cluster.Command(), secure.Command(), chaos.Command(), topic.Command(), produce.Command(), consume.Command(), group.Command(), txn.Command(), user.Command(), acl.Command(), backup.Command(), backup.RestoreCommand(), bench.Command(), dump.Command(), doctor.Command(), sim.Command(), version.Command(), newMan(), demo.Command())
+	root.AddCommand(
+		acl.Command(),
+		backup.Command(),
+		backup.RestoreCommand(),
+		bench.Command(),
+		chaos.Command(),
+		cluster.Command(),
+		consume.Command(),
+		demo.Command(),
+		doctor.Command(),
+		dump.Command(),
+		group.Command(),
+		newMan(),
+		produce.Command(),
+		profile.Command(),
+		secure.Command(),
+		sim.Command(),
+		start.Command(chaos.OwnProcess{}),
+		topic.Command(),
+		txn.Command(),
+		user.Command(),
+		version.Command(),
+	)
 	if runtime.GOOS == "windows" {
 		clientsOnly(root)
 	}
 	cli.NormalizeAllFlags(root)
+	cli.AcceptForeignFlags(root)
 	groupFlagsInHelp(root)
 	return root
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// Client makes the connections of a command.
+// Client opens connections with a command's TLS and SASL settings.
 type Client struct {
 	tls   *tls.Config    // nil: not encrypted
 	login sasl.Mechanism // nil: none
@@ -33,7 +33,7 @@ type Client struct {
 	token tokenSource // nil unless the mechanism is OAUTHBEARER
 }
 
-// Client returns what makes connections with these settings. Its error is a sentence.
+// Client validates the settings and returns a client for them.
 func (s Settings) Client() (*Client, error) {
 	encrypted, login, err := s.protocol()
 	if err != nil {
@@ -58,12 +58,12 @@ func (s Settings) Client() (*Client, error) {
 	return c, err
 }
 
-// DefaultMechanism never shows the password to a broker.
+// DefaultMechanism is the default SASL mechanism. It never sends the password.
 const DefaultMechanism = "SCRAM-SHA-512"
 
 func (s Settings) login() (sasl.Mechanism, error) {
 	if s[User] == "" || s[Password] == "" {
-		return nil, errors.New("a user and a password are needed to log in")
+		return nil, errors.New("SASL needs a user and a password: give --sasl-user, or sasl.jaas.config in the properties file")
 	}
 	auth := scram.Auth{User: s[User], Pass: s[Password], IsToken: strings.EqualFold(s[tokenSession], "true")}
 	switch strings.ToUpper(cmp.Or(s[Mechanism], DefaultMechanism)) {
@@ -77,7 +77,7 @@ func (s Settings) login() (sasl.Mechanism, error) {
 	return nil, fmt.Errorf("%s %q is not one of SCRAM-SHA-512, SCRAM-SHA-256, PLAIN and OAUTHBEARER", Mechanism, s[Mechanism])
 }
 
-// Options are for a client of franz-go.
+// Options returns the TLS and SASL options for franz-go.
 func (c *Client) Options() []kgo.Opt {
 	var opts []kgo.Opt
 	if c.tls != nil {
@@ -89,20 +89,20 @@ func (c *Client) Options() []kgo.Opt {
 	return opts
 }
 
-// Encrypts tells if connections are encrypted.
+// Encrypts reports whether connections use TLS.
 func (c *Client) Encrypts() bool { return c.tls != nil }
 
-// LogsIn tells if the client says who it is.
+// LogsIn reports whether the client authenticates with SASL.
 func (c *Client) LogsIn() bool { return c.login != nil }
 
 const (
 	// loginTimeout bounds a handshake.
 	loginTimeout = 10 * time.Second
-	// answerBytesMax is the longest answer of a server in it.
+	// answerBytesMax limits a response during the handshake.
 	answerBytesMax = 1 << 20
 )
 
-// Dial connects to a broker and logs in, for who speaks the protocol himself.
+// Dial connects to a broker and authenticates, for callers that send raw requests.
 func (c *Client) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
@@ -112,7 +112,7 @@ func (c *Client) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	}
 	if err := login(ctx, nc, addr, c.login); err != nil {
 		nc.Close()
-		return nil, fmt.Errorf("log in at %s: %w", addr, err)
+		return nil, fmt.Errorf("authenticate to %s: %w", addr, err)
 	}
 	return nc, nc.SetDeadline(time.Time{})
 }
@@ -124,7 +124,7 @@ func (c *Client) connect(ctx context.Context, addr string) (net.Conn, error) {
 	return (&tls.Dialer{Config: c.tls}).DialContext(ctx, "tcp", addr)
 }
 
-// login proves to a broker who the client is.
+// login runs the SASL exchange.
 func login(ctx context.Context, nc net.Conn, addr string, m sasl.Mechanism) error {
 	defer context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })() //nolint:errcheck // a closed one needs none
 	hello := kmsg.NewPtrSASLHandshakeRequest()
@@ -152,7 +152,7 @@ func login(ctx context.Context, nc net.Conn, addr string, m sasl.Mechanism) erro
 	return err
 }
 
-// ask sends a request with a header of version 1 and reads its answer.
+// ask sends a request with header version 1 and reads the response.
 func ask(nc net.Conn, req kmsg.Request) (kmsg.Response, error) {
 	if _, err := nc.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 0)); err != nil {
 		return nil, err
@@ -163,7 +163,7 @@ func ask(nc net.Conn, req kmsg.Request) (kmsg.Response, error) {
 	}
 	size := binary.BigEndian.Uint32(head[:])
 	if size < 4 || size > answerBytesMax {
-		return nil, fmt.Errorf("answer of %d bytes: is the port encrypted?", size)
+		return nil, fmt.Errorf("invalid response size %d: the port may require TLS", size)
 	}
 	body := make([]byte, size-4)
 	if _, err := io.ReadFull(nc, body); err != nil {

@@ -1,7 +1,5 @@
-// Package access reads how Kafka clients reach a cluster that asks who they are:
-// settings by the names that Java's clients and librdkafka have for them, from a
-// properties file, from a profile, or from flags. All commands that speak Kafka get
-// their connections from it.
+// Package access turns Kafka client settings into TLS and SASL connections to brokers and to the
+// admin API. It reads properties files of Java clients and librdkafka, and stores profiles.
 //
-// No error and no text of a value that this package returns holds a secret.
+// Its errors never contain a secret.
 package access

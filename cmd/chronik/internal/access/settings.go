@@ -15,11 +15,11 @@ import (
 	"chronik/protocol/text"
 )
 
-// Settings are a client's, by their names in Java's clients. Those of librdkafka are
-// kept under Java's names where both mean the same.
+// Settings are client settings under the keys of Java clients. Keys of librdkafka are renamed where
+// Java has an equivalent.
 type Settings map[string]string
 
-// Names of settings that others set, too.
+// Keys of settings.
 const (
 	Protocol     = "security.protocol"
 	Bootstrap    = "bootstrap.servers"
@@ -55,8 +55,8 @@ var aliases = map[string]string{
 	"sasl.oauthbearer.client.secret": clientSecret,
 }
 
-// A backslash at the end of a line joins the next one to it. So the line of a secret could get into
-// one of the values that messages quote.
+// A trailing backslash joins two lines, so a secret's line could become part of a value that
+// messages quote.
 var (
 	quoted     = []string{Protocol, Bootstrap, AdminServers, AdminPlaintext, Mechanism, User, TrustFile, CertFile, KeyFile, storeFile, tokenURL, endpointCA}
 	secretLine = regexp.MustCompile(`(sasl|ssl)\.([a-z]+\.)?(password|jaas\.config|key|key\.pem)[\s=:]|client\.secret[\s=:]`)
@@ -79,7 +79,7 @@ func Parse(path string, raw []byte) (s Settings, err error) {
 	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
 	all, err := loader.LoadBytes(plainSpaces(raw))
 	if err != nil {
-		return nil, fmt.Errorf("%s is no properties file with a line KEY=VALUE for each setting", path) // the error may quote a secret
+		return nil, fmt.Errorf("%s is not a properties file: each line must be KEY=VALUE", path) // the error may quote a secret
 	}
 	s = make(Settings, all.Len())
 	for _, key := range all.Keys() {
@@ -131,7 +131,7 @@ const (
 	oauthHandler = ".OAuthBearerLoginCallbackHandler"
 )
 
-// readJAAS takes the credentials out of sasl.jaas.config.
+// readJAAS replaces sasl.jaas.config by the credentials in it.
 func (s Settings) readJAAS() error {
 	entry, ok := s[jaas]
 	delete(s, jaas)
@@ -144,7 +144,7 @@ func (s Settings) readJAAS() error {
 	switch module {
 	case "PlainLoginModule", "ScramLoginModule", oauthModule:
 	default:
-		return errors.New(jaas + " has another login module than PlainLoginModule, ScramLoginModule and " + oauthModule + ", which are supported")
+		return errors.New(jaas + " has an unsupported login module: use PlainLoginModule, ScramLoginModule or " + oauthModule)
 	}
 	for _, option := range jaasOption.FindAllStringSubmatch(options, -1) {
 		value := option[2]
@@ -185,10 +185,10 @@ func unescape(s string) string {
 	return b.String()
 }
 
-// unsupported are settings without which a connection would not be what its owner wants.
+// unsupported are keys that change how a client connects, and so cannot be ignored.
 var unsupported = []string{"config.providers", "sasl.login.class", "sasl.login.callback.handler.class", "sasl.client.callback.handler.class", "ssl.engine.factory.class"}
 
-// protocol tells if connections are encrypted, and if clients say who they are.
+// protocol reports whether security.protocol uses TLS and SASL.
 func (s Settings) protocol() (encrypted, login bool, err error) {
 	for _, key := range unsupported {
 		builtIn := strings.HasPrefix(s[key], "org.apache.kafka.") && strings.HasSuffix(s[key], oauthHandler)
@@ -210,7 +210,7 @@ func (s Settings) protocol() (encrypted, login bool, err error) {
 	}
 }
 
-// Require adds encryption or a login to what the protocol is already.
+// Require adds TLS or SASL to security.protocol.
 func (s Settings) Require(encrypted, login bool) error {
 	e, l, err := s.protocol()
 	if err != nil {
@@ -228,13 +228,13 @@ func (s Settings) Require(encrypted, login bool) error {
 	return nil
 }
 
-// WantsPassword tells if the settings name a user without a password.
+// WantsPassword reports whether the settings name a user without a password.
 func (s Settings) WantsPassword() bool {
 	_, login, err := s.protocol()
 	return err == nil && login && !s.WantsToken() && s[User] != "" && s[Password] == ""
 }
 
-// off are the values that switch a check off.
+// off reports whether a setting is present and disables a check.
 func off(value string, ok bool) bool {
 	return ok && slices.Contains([]string{"", "none", "false"}, strings.ToLower(value))
 }

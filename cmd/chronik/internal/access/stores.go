@@ -15,10 +15,10 @@ import (
 	"chronik/protocol/text"
 )
 
-// jksMagic begins a key store in Java's own format.
+// jksMagic is the start of a JKS file.
 var jksMagic = []byte{0xfe, 0xed, 0xfe, 0xed}
 
-// tlsConfig returns whom a client trusts and what it shows of itself.
+// tlsConfig returns the trusted CAs and the client certificate.
 func (s Settings) tlsConfig() (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	var err error
@@ -31,7 +31,7 @@ func (s Settings) tlsConfig() (*tls.Config, error) {
 	}
 	if pair != nil {
 		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			return pair, nil // also if the server names other authorities: its answer says more than silence
+			return pair, nil // even if the server lists other CAs: its alert is more useful than sending none
 		}
 	}
 	if value, ok := s[trustCheck]; off(value, ok) {
@@ -42,7 +42,7 @@ func (s Settings) tlsConfig() (*tls.Config, error) {
 	return c, nil
 }
 
-// skipName has a server's certificate checked, but not if it is for the server's name.
+// skipName verifies the server's certificate chain but not its host name.
 func skipName(c *tls.Config) {
 	c.InsecureSkipVerify = true
 	c.VerifyConnection = func(state tls.ConnectionState) error {
@@ -55,7 +55,7 @@ func skipName(c *tls.Config) {
 	}
 }
 
-// trust returns the authorities that may vouch for servers, nil for the system's.
+// trust returns the trusted CAs, or nil for the system's.
 func (s Settings) trust() (*x509.CertPool, error) {
 	raw, from := []byte(s[trustPEM]), trustPEM
 	if path := s[TrustFile]; path != "" {
@@ -82,7 +82,7 @@ func (s Settings) trust() (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// trustStore returns the authorities in a store of Java's.
+// trustStore returns the CAs in a Java trust store.
 func trustStore(raw []byte, password string) ([]*x509.Certificate, error) {
 	if !bytes.HasPrefix(raw, jksMagic) {
 		certs, err := pkcs12.DecodeTrustStore(raw, password)
@@ -108,7 +108,7 @@ func trustStore(raw []byte, password string) ([]*x509.Certificate, error) {
 		certs = append(certs, cert)
 	}
 	if len(certs) == 0 {
-		return nil, errors.New("it holds no certificate that is to be trusted")
+		return nil, errors.New("it contains no trusted certificate")
 	}
 	return certs, nil
 }
@@ -172,7 +172,7 @@ func readPair(chain, key []byte, storePassword, keyPassword string) (*tls.Certif
 	return &pair, err
 }
 
-// jksPair returns the first key of a store in Java's own format.
+// jksPair returns the first key pair of a JKS store.
 func jksPair(raw []byte, storePassword, keyPassword string) (*tls.Certificate, error) {
 	store := keystore.New()
 	if err := store.Load(bytes.NewReader(raw), []byte(storePassword)); err != nil {

@@ -23,17 +23,17 @@ import (
 const (
 	DefaultAdmin     = "127.0.0.1:9644"
 	DefaultAdminPort = "9644"
-	// AdminTimeout bounds one request to a node's admin address.
+	// AdminTimeout bounds one request to the admin API.
 	AdminTimeout = 15 * time.Second
-	// responseBytesMax bounds what is read of an answer.
+	// responseBytesMax limits how much of a response is read.
 	responseBytesMax = 64 << 20
 )
 
-// AdminFlags are what every command has that speaks to a node's admin address.
+// AdminFlags are the flags and the client of commands that use the admin API.
 type AdminFlags struct {
 	Addr string
 	JSON bool
-	Wait time.Duration // bounds one request; 0: adminAnswerTimeout
+	Wait time.Duration // bounds one request; 0 means AdminTimeout
 
 	Access    AccessFlags
 	Plaintext bool // use plain HTTP regardless of the TLS settings
@@ -90,17 +90,17 @@ func (f *AdminFlags) Send(req *http.Request, wait time.Duration) (*http.Response
 	return nil, f.unreachable(req.URL.Host, wait, err)
 }
 
-// Get reads path into out.
+// Get sends a GET request and decodes the response into out.
 func (f *AdminFlags) Get(ctx context.Context, path string, out any) error {
 	return f.do(ctx, http.MethodGet, path, nil, out)
 }
 
-// Delete deletes path and reads the answer into out.
+// Delete sends a DELETE request and decodes the response into out.
 func (f *AdminFlags) Delete(ctx context.Context, path string, out any) error {
 	return f.do(ctx, http.MethodDelete, path, nil, out)
 }
 
-// Post sends in to path and reads the answer into out.
+// Post sends in as JSON and decodes the response into out.
 func (f *AdminFlags) Post(ctx context.Context, path string, in, out any) error {
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -109,7 +109,7 @@ func (f *AdminFlags) Post(ctx context.Context, path string, in, out any) error {
 	return f.do(ctx, http.MethodPost, path, body, out)
 }
 
-// RetryableError is an error that the node may get over.
+// RetryableError is a 503 response: the same request may succeed later.
 type RetryableError struct{ error }
 
 // UnreachableError is a request to the admin API that got no response.
@@ -144,23 +144,23 @@ func (f *AdminFlags) do(ctx context.Context, method, path string, body []byte, o
 	}
 	if resp.StatusCode == http.StatusOK {
 		if err := decodeResponse(raw, out); err != nil {
-			return fmt.Errorf("%s does not answer like a chronik node, is it the admin address of one? %w", addr, err)
+			return fmt.Errorf("%s is not the admin API of a Chronik node: %w", addr, err)
 		}
 		return nil
 	}
 	if method == http.MethodGet && resp.StatusCode == http.StatusMethodNotAllowed {
-		return fmt.Errorf("%s answers %s: it runs an older version, or is no chronik node; give an upgraded node with --admin", addr, resp.Status)
+		return fmt.Errorf("%s returned %s: it runs an older version or is not a Chronik node; give an upgraded node with --admin", addr, resp.Status)
 	}
 	var failure struct{ Error string }
-	unknown := method == http.MethodGet && resp.StatusCode == http.StatusNotFound // each node has what is read
+	unknown := method == http.MethodGet && resp.StatusCode == http.StatusNotFound // every node serves every GET route
 	if json.Unmarshal(raw, &failure) != nil || failure.Error == "" || unknown {
-		return fmt.Errorf("%s answers %s: is it the admin address of a chronik node?", addr, resp.Status)
+		return fmt.Errorf("%s returned %s: it is not the admin API of a Chronik node; check --admin", addr, resp.Status)
 	}
 	err = errors.New(failure.Error)
 	if resp.StatusCode == http.StatusUnauthorized && f.Access.Made.UsesToken() {
 		err = fmt.Errorf("%s rejected the token: %w", addr, err)
 	} else if resp.StatusCode == http.StatusUnauthorized {
-		err = fmt.Errorf("%s wants to know who asks: give a user with --sasl-user or --profile, and the right password", addr)
+		err = fmt.Errorf("%s requires authentication: give --sasl-user or --profile, and check the password", addr)
 	}
 	if resp.StatusCode == http.StatusServiceUnavailable {
 		err = RetryableError{err}
@@ -175,13 +175,13 @@ func (f *AdminFlags) unreachable(addr string, wait time.Duration, err error) err
 	case errors.As(err, &errno):
 		err = errno
 	case errors.Is(err, context.DeadlineExceeded):
-		err = fmt.Errorf("no answer within %v", wait)
+		err = fmt.Errorf("no response within %v", wait)
 	}
 	return UnreachableError{fmt.Errorf("no node answers at %s: %w; check that it is running, and check %s", addr, err, f.Access.source(adminAPI))}
 }
 
-// TransferProgress asks how far copies of replicas and moves of partitions are. It is empty if there
-// are none, or nobody says.
+// TransferProgress describes the running replica snapshots and partition moves. It returns "" if
+// there are none or the request fails.
 func (f *AdminFlags) TransferProgress(ctx context.Context) string {
 	var c adminapi.Cluster
 	if f.Get(ctx, "/api/v1/cluster", &c) != nil {

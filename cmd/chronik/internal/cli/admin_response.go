@@ -8,12 +8,12 @@ import (
 	"strings"
 )
 
-// errForeign is why an answer is none of a node.
-var errForeign = errors.New("what it says means something else")
+// errForeign reports a response that does not come from a Chronik node.
+var errForeign = errors.New("unexpected response")
 
-// decodeResponse reads a node's answer into out. Other services answer with JSON as well, which
-// would pass for a cluster where all is well: a node's answer has most of the fields of its
-// type, whatever the versions of the two programs.
+// decodeResponse decodes a node's response into out. JSON from another service would decode as a
+// healthy cluster, so the response must have at least half of the type's fields. That holds across
+// Chronik versions.
 func decodeResponse(raw []byte, out any) error {
 	if err := json.Unmarshal(raw, out); err != nil {
 		return err
@@ -34,7 +34,7 @@ func decodeResponse(raw []byte, out any) error {
 	return nil
 }
 
-// resembles tells if a JSON object has at least half of a type's fields.
+// resembles fails unless a JSON object has at least half of a type's required fields.
 func resembles(raw []byte, kind reflect.Type) error {
 	var has map[string]json.RawMessage
 	if err := json.Unmarshal(raw, &has); err != nil {
@@ -52,7 +52,7 @@ func resembles(raw []byte, kind reflect.Type) error {
 		}
 	}
 	if 2*found < fields || found == 0 {
-		return fmt.Errorf("%w: it has %d of the %d fields that are asked for", errForeign, found, fields)
+		return fmt.Errorf("%w: it has %d of the %d expected fields", errForeign, found, fields)
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 	"chronik/protocol/text"
 )
 
-// Ids of the groups that the root's help lists commands in.
+// IDs of the command groups in the root command's help.
 const (
 	GroupNode   = "node"
 	GroupClient = "client"
@@ -27,8 +27,8 @@ func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	}
 }
 
-// OneArg asks for exactly one argument, which what names in an error. An empty one, as
-// from a shell's variable that is not set, is missing.
+// OneArg requires exactly one argument, named by what in errors. An empty argument, as from an
+// unset shell variable, counts as missing.
 func OneArg(what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, a []string) error {
 		switch {
@@ -41,8 +41,7 @@ func OneArg(what string) cobra.PositionalArgs {
 	}
 }
 
-// NoSubcommand refuses the arguments of a command that only has subcommands:
-// they name none of them.
+// NoSubcommand rejects an unknown subcommand and suggests a similar one.
 func NoSubcommand(cmd *cobra.Command, a []string) error {
 	if len(a) == 0 {
 		return nil
@@ -55,7 +54,7 @@ func NoSubcommand(cmd *cobra.Command, a []string) error {
 	return WithHint(cmd, err)
 }
 
-// NeedSubcommand runs when a subcommand is missing.
+// NeedSubcommand prints the help and fails. It is the RunE of commands that only have subcommands.
 func NeedSubcommand(cmd *cobra.Command, _ []string) error {
 	cmd.SetOut(cmd.ErrOrStderr())
 	if err := cmd.Help(); err != nil {
@@ -64,7 +63,7 @@ func NeedSubcommand(cmd *cobra.Command, _ []string) error {
 	return &UsageError{Err: fmt.Errorf("%s needs a command", cmd.CommandPath())}
 }
 
-// FlagError explains a mistake in a flag.
+// FlagError turns a flag parsing error into a usage error with a hint.
 func FlagError(cmd *cobra.Command, err error) error {
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		var names []string
@@ -80,7 +79,7 @@ func FlagError(cmd *cobra.Command, err error) error {
 	return WithHint(cmd, err)
 }
 
-// WithHint makes err a usage error that says where the help is.
+// WithHint makes err a usage error that refers to the command's help.
 func WithHint(cmd *cobra.Command, err error) error {
 	return &UsageError{Err: fmt.Errorf("%w (see '%s --help')", err, cmd.CommandPath())}
 }

@@ -9,11 +9,11 @@ import (
 	"chronik/protocol/text"
 )
 
-// ByteSize is a flag for a number of bytes, such as 512, 64KiB or 2GiB. 0
-// stands for a default that is not a constant.
+// ByteSize is a flag value for a number of bytes, such as 512, 64KiB or 2GiB. Zero selects a
+// computed default.
 type ByteSize int64
 
-// sizeUnits are tried in this order.
+// sizeUnits is sorted by size.
 var sizeUnits = []struct {
 	suffix string
 	bytes  int64
@@ -26,7 +26,7 @@ func (b *ByteSize) Set(s string) error {
 		return err
 	}
 	if n == 0 {
-		return errors.New("0 bytes are not enough for anything; leave it out for the default")
+		return errors.New("the size must be more than 0; leave it out for the default")
 	}
 	*b = ByteSize(n)
 	return nil
@@ -48,7 +48,7 @@ func (b *ByteSize) String() string {
 // Type implements pflag.Value; it names the value in the help.
 func (b *ByteSize) Type() string { return "size" }
 
-// BytesText returns a number of bytes as people read it.
+// BytesText formats a number of bytes with a binary unit.
 func BytesText(n int64) string {
 	for _, u := range slices.Backward(sizeUnits) {
 		if n >= u.bytes {

@@ -10,21 +10,21 @@ import (
 	"chronik/protocol/text"
 )
 
-// YesFlag is the --yes of commands that delete.
+// YesFlag is the --yes flag of destructive commands.
 type YesFlag struct{ yes bool }
 
 // AddYes defines --yes on cmd.
 func (f *YesFlag) AddYes(cmd *cobra.Command) {
-	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask")
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "skip the confirmation prompt")
 }
 
-// ConfirmDelete has the user confirm the deletion of what, in full words all,
-// unless --yes was given. Where nobody can be asked that is an error.
+// ConfirmDelete prompts for confirmation unless --yes was given, and fails without a terminal. what
+// names the object in errors, and all describes it in the prompt.
 func (f *YesFlag) ConfirmDelete(cmd *cobra.Command, what, all string) error {
 	return f.Confirm(cmd, deletion, what, all)
 }
 
-// act is something that the user has to confirm.
+// act holds the verb forms of an action that needs confirmation.
 type act struct{ question, doing, done string }
 
 var (
@@ -38,7 +38,7 @@ func (f *YesFlag) Confirm(cmd *cobra.Command, a act, what, all string) error {
 		return nil
 	}
 	if !OnTerminal(cmd.InOrStdin()) {
-		return Usagef("%s %s needs --yes, because nobody can be asked here", a.doing, what)
+		return Usagef("%s %s needs --yes, because stdin is not a terminal", a.doing, what)
 	}
 	text.Fprintf(cmd.ErrOrStderr(), "%s %s? [y/N] ", a.question, all)
 	line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')

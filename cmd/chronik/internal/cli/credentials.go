@@ -94,12 +94,12 @@ func (f *AccessFlags) source(a api) string {
 	return f.target.source
 }
 
-// Given tells if the command line has one of these flags.
+// Given reports whether any of these flags is set.
 func (f *AccessFlags) Given() bool {
 	return f.TLS || f.Config+f.profile+f.CA+f.Cert+f.key+f.user+f.passwordFile+f.saslMechanism+f.tokenFile != ""
 }
 
-// Client returns what makes the command's connections.
+// Client returns the client for these settings. It may prompt for a password.
 func (f *AccessFlags) Client() (*access.Client, error) {
 	if f.Made != nil {
 		return f.Made, nil
@@ -114,8 +114,7 @@ func (f *AccessFlags) Client() (*access.Client, error) {
 	return f.Made, nil
 }
 
-// refusal returns why a broker may not have wanted the connection, empty if it can only be
-// out of reach.
+// refusal explains a TLS or SASL failure. It returns "" for other errors.
 func (f *AccessFlags) refusal(err error) string {
 	var (
 		authority x509.UnknownAuthorityError
@@ -134,28 +133,28 @@ func (f *AccessFlags) refusal(err error) string {
 	case c.UsesToken() && errors.Is(err, kerr.UnsupportedSaslMechanism):
 		return "it does not accept tokens; start it with --oauth-jwks, or authenticate with --sasl-user"
 	case errors.As(err, &authority):
-		return "nobody whom this machine trusts vouches for its certificate; name who does with --tls-ca"
+		return "its certificate is signed by an unknown CA; give the CA with --tls-ca"
 	case errors.As(err, &name):
-		return "its certificate is for other names: " + name.Error()
+		return "its certificate is for other host names: " + name.Error()
 	case errors.As(err, &alert) && alert.Op == "remote error": // a TLS alert, whose type has no name
-		return "it does not accept the client's certificate, see --tls-cert: " + alert.Err.Error()
+		return "it rejected the client certificate (see --tls-cert): " + alert.Err.Error()
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		return "user or password is wrong, or the user has no password for this --sasl-mechanism"
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
-		return "it does not know this --sasl-mechanism"
+		return "it does not support this --sasl-mechanism"
 	case c.Encrypts() && (errors.As(err, &hungUp) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, syscall.ECONNRESET) || errors.As(err, new(tls.RecordHeaderError))):
-		return "it does not answer in an encrypted connection; does it without --tls?"
+		return "the TLS handshake failed; if the port is plaintext, connect without --tls"
 	case c.UsesToken() && errors.Is(err, io.EOF):
 		return "it closed the connection during authentication; it may require --tls, or be unable to load the token issuer's keys"
 	case c.LogsIn() && errors.Is(err, io.EOF):
-		return "it hung up while the client logged in; are the user, the password and --sasl-mechanism right, and does it want --tls?"
+		return "it closed the connection during authentication; check the user, password and --sasl-mechanism, and whether it requires --tls"
 	case errors.As(err, &hungUp):
-		return "it hung up at once; does it want an encrypted connection, see --tls, or a login, see --sasl-user?"
+		return "it closed the connection immediately; it may require --tls or --sasl-user"
 	}
 	return ""
 }
 
-// Read returns the settings of all sources.
+// Read merges the settings file, the environment and the flags.
 func (f *AccessFlags) Read() (access.Settings, error) {
 	var address string
 	if f.address != nil {
@@ -171,7 +170,7 @@ func (f *AccessFlags) Read() (access.Settings, error) {
 		return nil, err
 	}
 	if f.user != "" && f.user != s[access.User] {
-		delete(s, access.Password) // somebody else's
+		delete(s, access.Password) // it belongs to the file's user
 	}
 	for key, value := range map[string]string{
 		access.TrustFile: f.CA, access.CertFile: f.Cert, access.KeyFile: f.key, access.User: f.user, access.Mechanism: f.saslMechanism,

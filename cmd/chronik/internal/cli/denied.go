@@ -26,7 +26,7 @@ const (
 // need is a permission that a request needs. A broker's response says only which type of
 // resource was denied, so the command supplies the rest.
 type need struct {
-	code  *kerr.Error // with which a broker denies it
+	code  *kerr.Error // the error code of a denial
 	op    kmsg.ACLOperation
 	kind  kmsg.ACLResourceType
 	names []string // empty if the command does not know them

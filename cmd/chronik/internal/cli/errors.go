@@ -14,13 +14,13 @@ import (
 	"chronik/wal"
 )
 
-// Exit codes. A storage failure of the node ends with broker.ExitStorage.
+// Exit codes. A node's storage failure exits with broker.ExitStorage.
 const (
 	ExitFailure = 1
 	ExitUsage   = 2
 )
 
-// UsageError is a mistake in the command line, a variable or a config file.
+// UsageError is a mistake in the command line, the environment or a configuration file.
 type UsageError struct{ Err error }
 
 func (e *UsageError) Error() string { return e.Err.Error() }
@@ -29,7 +29,7 @@ func (e *UsageError) Unwrap() error { return e.Err }
 // Usagef formats a UsageError.
 func Usagef(format string, a ...any) error { return &UsageError{Err: fmt.Errorf(format, a...)} }
 
-// ExitError ends the program with a code of its own.
+// ExitError is an error with a specific exit code.
 type ExitError struct {
 	Code int
 	Err  error
@@ -63,8 +63,8 @@ func ErrorLine(err error) string {
 	return text.Show(strings.Join(strings.FieldsFunc(message, func(r rune) bool { return r == '\n' || r == '\r' }), "; "))
 }
 
-// KafkaError returns a broker's error in words. message is what the broker
-// said beyond its error code, empty if nothing.
+// KafkaError adds an explanation to a Kafka error code: the broker's message, or the code's
+// description if message is empty.
 func KafkaError(err error, message string) error {
 	var code *kerr.Error
 	if _, explained := errors.AsType[*deniedError](err); explained || !errors.As(err, &code) {
@@ -76,7 +76,7 @@ func KafkaError(err error, message string) error {
 	return &refusal{code: code, message: message}
 }
 
-// refusal is a broker's error with the sentence that explains it.
+// refusal is a Kafka error code with its explanation.
 type refusal struct {
 	code    *kerr.Error
 	message string
@@ -86,12 +86,12 @@ func (e *refusal) Error() string { return fmt.Sprintf("%s (%s)", e.message, e.co
 func (e *refusal) Unwrap() error { return e.code }
 
 // ErrInterrupted reports that a signal stopped a command that can be resumed.
-var ErrInterrupted = errors.New("interrupted; run the command again to go on")
+var ErrInterrupted = errors.New("interrupted; run the command again to continue")
 
 // StorageFailure describes a storage error and, if files are corrupt or missing, the next step.
 func StorageFailure(err error) error {
-	const rejoin = "if the other nodes of its cluster run, have one of them remove this node ('chronik cluster remove NODE'), " +
-		"and start it with an empty data directory: it is filled from them"
+	const rejoin = "if the cluster's other nodes are running, remove this node ('chronik cluster remove NODE'), " +
+		"and start it with an empty data directory: it replicates its data from them"
 	if _, corrupt := errors.AsType[*wal.CorruptionError](err); corrupt {
 		err = fmt.Errorf("%w; %s; on a single node, restore a copy of the data directory, or start with an empty one and run 'chronik restore'", err, rejoin)
 	} else if replica.IsCorrupt(err) {

@@ -22,20 +22,20 @@ const (
 	DefaultBootstrap = "127.0.0.1:9092"
 	DefaultPort      = "9092"
 
-	// clientID is what brokers know the commands by.
+	// clientID is the Kafka client ID of all commands.
 	clientID = "chronik-cli"
 	// ConnectTimeout bounds how long a command looks for a broker.
 	ConnectTimeout = 10 * time.Second
 	// commandTimeout bounds the requests of one administrative command.
 	commandTimeout = 30 * time.Second
-	// hangTimeout is how long a broker may take for an administrative request, beyond what the
-	// request allows it, before another one is asked that can answer as well.
+	// hangTimeout is how long a broker may exceed an administrative request's own timeout before
+	// the client retries, on another broker if possible.
 	hangTimeout = 3 * time.Second
 	// RetryPause is the time between two attempts to reach a broker.
 	RetryPause = 100 * time.Millisecond
 )
 
-// ClientFlags are what every command that speaks Kafka has.
+// ClientFlags are the flags and the client of commands that use the Kafka protocol.
 type ClientFlags struct {
 	Bootstrap string
 	JSON      bool
@@ -72,7 +72,7 @@ func (f *ClientFlags) Seeds() ([]string, error) {
 	return seeds, nil
 }
 
-// Connect returns a client for a cluster of which a broker has answered.
+// Connect returns a client once a broker has responded.
 func (f *ClientFlags) Connect(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
 	seeds, err := f.Seeds()
 	if err != nil {
@@ -83,8 +83,8 @@ func (f *ClientFlags) Connect(ctx context.Context, opts ...kgo.Opt) (*kgo.Client
 		return nil, err
 	}
 	opts = append(client.Options(), opts...)
-	// A client asks its seeds one after the other, each for as long as it may take. So it gets
-	// one that answers, and learns of the others from it.
+	// A client tries its seeds in turn, each with the full timeout. So it gets one seed that
+	// responds, and discovers the other brokers from it.
 	seed, err := firstToRespond(ctx, seeds, client.Options())
 	if err != nil {
 		return nil, f.Unreachable(f.Brokers(), err)
@@ -92,8 +92,8 @@ func (f *ClientFlags) Connect(ctx context.Context, opts ...kgo.Opt) (*kgo.Client
 	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seed), kgo.ClientID(clientID)}, opts...)...)
 }
 
-// firstToRespond returns the broker that answers first: one that hangs must not hold up the
-// others. The error is that of the last one that failed.
+// firstToRespond contacts all seeds in parallel, so that a hung broker delays nothing, and returns
+// the first one that responds. If all fail, it returns the last error.
 func firstToRespond(ctx context.Context, seeds []string, opts []kgo.Opt) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
 	defer cancel()
@@ -138,9 +138,8 @@ func (f *ClientFlags) WithAdmin(cmd *cobra.Command, fn func(context.Context, *ka
 	return fn(ctx, kadm.NewClient(c))
 }
 
-// RetryDial repeats a request that found nobody to talk to: a broker that has died is
-// named by the others for some seconds. What did not connect was not sent, so that
-// the request may be one that changes something.
+// RetryDial repeats a request that failed to connect, because metadata lists a dead broker for some
+// seconds. Such a request was never sent, so it need not be idempotent.
 func RetryDial[T any](ctx context.Context, request func() (T, error)) (T, error) {
 	for {
 		result, err := request()
@@ -165,7 +164,7 @@ func (f *ClientFlags) WithClient(cmd *cobra.Command, fn func(context.Context, *k
 	return fn(ctx, c)
 }
 
-// PrintDeleted prints the names of what is gone.
+// PrintDeleted prints the names of deleted objects.
 func (f *ClientFlags) PrintDeleted(cmd *cobra.Command, kind string, names []string) error {
 	if f.JSON {
 		return PrintJSON(cmd.OutOrStdout(), map[string]any{"deleted": names})
@@ -178,22 +177,22 @@ func (f *ClientFlags) PrintDeleted(cmd *cobra.Command, kind string, names []stri
 	return nil
 }
 
-// Unreachable explains why no broker answered.
+// Unreachable explains why no broker responded.
 func (f *ClientFlags) Unreachable(bootstrap string, err error) error {
 	if why := f.Access.refusal(err); why != "" {
-		return fmt.Errorf("no broker at %s takes the connection: %s", bootstrap, why)
+		return fmt.Errorf("cannot connect to a broker at %s: %s", bootstrap, why)
 	}
 	var errno syscall.Errno
 	switch {
 	case errors.As(err, &errno):
 		err = errno
 	case errors.Is(err, context.DeadlineExceeded):
-		err = fmt.Errorf("no answer within %v", ConnectTimeout)
+		err = fmt.Errorf("no response within %v", ConnectTimeout)
 	}
 	return fmt.Errorf("no broker can be reached at %s: %w; check that it is running, and check %s", bootstrap, err, f.Access.source(kafkaAPI))
 }
 
-// WithTransactionClient is withClient for commands that need transactions.
+// WithTransactionClient is WithClient for commands that need transactions.
 func (f *ClientFlags) WithTransactionClient(cmd *cobra.Command, fn func(context.Context, *kgo.Client) error) error {
 	return f.WithClient(cmd, func(ctx context.Context, c *kgo.Client) error {
 		if err := RequireTransactions(ctx, c); err != nil {
@@ -203,7 +202,7 @@ func (f *ClientFlags) WithTransactionClient(cmd *cobra.Command, fn func(context.
 	})
 }
 
-// WithTransactions is withAdmin for commands that need transactions.
+// WithTransactions is WithAdmin for commands that need transactions.
 func (f *ClientFlags) WithTransactions(cmd *cobra.Command, fn func(context.Context, *kadm.Client) error) error {
 	return f.WithTransactionClient(cmd, func(ctx context.Context, c *kgo.Client) error { return fn(ctx, kadm.NewClient(c)) })
 }

@@ -19,7 +19,7 @@ import (
 	"chronik/protocol/text"
 )
 
-// OnTerminal tells if a command's input or output is a person's terminal.
+// OnTerminal reports whether an input or output stream is a terminal.
 func OnTerminal(stream any) bool {
 	if r, ok := stream.(interface{ Unwrap() io.Writer }); ok {
 		stream = r.Unwrap()
@@ -28,7 +28,7 @@ func OnTerminal(stream any) bool {
 	return ok && isatty.IsTerminal(f.Fd())
 }
 
-// PrintJSON prints v on lines of its own, indented.
+// PrintJSON prints v as indented JSON.
 func PrintJSON(out io.Writer, v any) error {
 	enc := NewEncoder(out)
 	enc.SetIndent("", "  ")
@@ -43,8 +43,8 @@ func NewEncoder(out io.Writer) *json.Encoder {
 	return enc
 }
 
-// TextOf returns bytes for a JSON string: nil stays nil, and bytes that are not
-// UTF-8 become base64, which encoding says.
+// TextOf converts bytes to a JSON string. Nil stays nil. Invalid UTF-8 is encoded, and encoding is
+// then "base64".
 func TextOf(b []byte) (s *string, encoding string) {
 	if b == nil {
 		return nil, ""
@@ -56,8 +56,7 @@ func TextOf(b []byte) (s *string, encoding string) {
 	return &v, encoding
 }
 
-// NewTable returns a table for out, without lines. Columns of numbers are
-// aligned to the right.
+// NewTable returns a borderless table that renders to out. Numeric columns are right-aligned.
 func NewTable(out io.Writer, header ...string) table.Writer {
 	w := table.NewWriter()
 	w.SetOutputMirror(out)
@@ -76,7 +75,7 @@ func NewTable(out io.Writer, header ...string) table.Writer {
 	return shownTable{w}
 }
 
-// shownTable is a table whose cells may come from others.
+// shownTable escapes control characters in cells, which may hold untrusted text.
 type shownTable struct{ table.Writer }
 
 // AppendRow implements table.Writer.
@@ -120,7 +119,7 @@ func OrEmpty[T any](s []T) []T {
 	return s
 }
 
-// timestampLayout is RFC 3339 with milliseconds, which is what Kafka keeps.
+// timestampLayout is RFC 3339 with milliseconds, Kafka's precision.
 const timestampLayout = "2006-01-02T15:04:05.000Z07:00"
 
 // TimestampOf returns a record's or batch's timestamp in milliseconds since
@@ -141,10 +140,10 @@ func OrNone(s string) string {
 	return s
 }
 
-// NoTimestamp is that of a record that has none.
+// NoTimestamp marks a record without a timestamp.
 var NoTimestamp = time.UnixMilli(-1)
 
-// LastMilli is the last time that the client library writes as it is, in the year 2262.
+// LastMilli is the latest timestamp, in the year 2262, that franz-go writes unchanged.
 const LastMilli = math.MaxInt64 / 1_000_000
 
 // Count prints a number with its noun.

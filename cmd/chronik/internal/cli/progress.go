@@ -9,16 +9,16 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// reportEvery is how often long work says how far it is where nobody watches a terminal.
+// reportEvery is the interval between progress lines when the output is not a terminal.
 const reportEvery = 30 * time.Second
 
-// Progress shows how far long work is: on a terminal in a line that stays up to date, else in a
-// line now and then.
+// Progress reports on a long operation: in one updating line on a terminal, otherwise in a line
+// every reportEvery.
 type Progress struct {
 	out   io.Writer
 	live  bool
 	shown bool      // there is a line to clear
-	last  time.Time // when something was said
+	last  time.Time // time of the last line
 }
 
 // NewProgress returns a Progress that writes to out.
@@ -26,7 +26,7 @@ func NewProgress(out io.Writer) *Progress {
 	return &Progress{out: out, live: OnTerminal(out), last: time.Now()}
 }
 
-// Due tells if it is worth finding out how far the work is.
+// Due reports whether the next progress line should be shown.
 func (f *Progress) Due() bool { return f.live || time.Since(f.last) >= reportEvery }
 
 // Show prints a progress line. An empty line clears the previous one.
@@ -44,7 +44,7 @@ func (f *Progress) Show(line string) {
 	f.last = time.Now()
 }
 
-// Clear makes room for other output.
+// Clear erases the progress line before other output.
 func (f *Progress) Clear() {
 	if f.shown {
 		fmt.Fprintf(f.out, "\r\x1b[K")
@@ -52,7 +52,7 @@ func (f *Progress) Clear() {
 	}
 }
 
-// ShowElapsed shows for how long some work lasts that does not tell how far it is.
+// ShowElapsed runs work and shows the elapsed time as its progress.
 func ShowElapsed(out io.Writer, what string, work func() error) error {
 	far, begin, done := NewProgress(out), time.Now(), make(chan error, 1)
 	go func() { done <- work() }()
@@ -77,7 +77,7 @@ func transferProgress(c *adminapi.Cluster) string {
 		if n == 0 {
 			return
 		}
-		part := Count(n, what) + " on the way"
+		part := Count(n, what) + " in transfer"
 		if total > 0 {
 			part += fmt.Sprintf(", %d of %d MiB (%d %%)", done>>20, total>>20, 100*done/total)
 		}

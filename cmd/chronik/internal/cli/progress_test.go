@@ -23,10 +23,10 @@ func TestUnderWay(t *testing.T) {
 		},
 		Moves: []adminapi.Move{{BytesDone: mib(1), BytesTotal: mib(4)}, {}},
 	}
-	require.Equal(t, "2 replicas on the way, 30 of 60 MiB (50 %); 2 partitions on the way, 1 of 4 MiB (25 %)", transferProgress(c))
+	require.Equal(t, "2 replicas in transfer, 30 of 60 MiB (50 %); 2 partitions in transfer, 1 of 4 MiB (25 %)", transferProgress(c))
 	c.Shards = nil
 	c.Moves = c.Moves[1:]
-	require.Equal(t, "1 partition on the way", transferProgress(c))
+	require.Equal(t, "1 partition in transfer", transferProgress(c))
 }
 
 // Goal: who waits for work that does not tell how far it is sees that it goes on, now and then where

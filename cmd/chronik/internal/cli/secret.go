@@ -42,8 +42,7 @@ func ReadSecret(path string, in io.Reader) (string, error) {
 	return secret, nil
 }
 
-// AskSecret asks a person, whose input and output may be files otherwise. What is typed is not
-// shown.
+// AskSecret prompts on the terminal without echo, even if stdin and stdout are redirected.
 func AskSecret(question string) (string, error) {
 	tty, err := os.OpenFile("/dev/tty", os.O_RDWR, 0)
 	if err != nil {

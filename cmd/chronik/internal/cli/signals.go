@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// sameSignal is how long after a signal to stop another one is taken for the same:
-// timeout(1) and some process managers signal a process and then its whole group.
+// sameSignal is the period in which a repeated stop signal counts as the same one: timeout(1) and
+// some process managers signal a process and then its whole group.
 const sameSignal = time.Second
 
-// UntilSignal returns a context that ends at the first signal to stop; a second
-// one ends the process. stop must be called.
+// UntilSignal returns a context that the first stop signal cancels. A second signal kills the
+// process. The caller must call stop.
 func UntilSignal(ctx context.Context) (_ context.Context, stop func()) {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) { // as for nohup(1)
-		signals = append(signals, syscall.SIGHUP) // the terminal is closed: a group is left as well
+		signals = append(signals, syscall.SIGHUP) // a consumer leaves its group when the terminal closes
 	}
 	ctx, cancel := signal.NotifyContext(ctx, signals...)
 	undo := context.AfterFunc(ctx, func() { time.AfterFunc(sameSignal, cancel) })
@@ -27,8 +27,8 @@ func UntilSignal(ctx context.Context) (_ context.Context, stop func()) {
 	}
 }
 
-// StopSignals returns the signals that stop a node: the first one in good order, the
-// second one at once. So do those in also. end must be called.
+// StopSignals delivers SIGINT, SIGTERM and the signals in also, without immediate repeats. The
+// first one stops a node gracefully, the second one immediately. The caller must call end.
 func StopSignals(also ...os.Signal) (_ <-chan os.Signal, end func()) {
 	all, counted := make(chan os.Signal, 2), make(chan os.Signal, 2)
 	signal.Notify(all, append(also, os.Interrupt, syscall.SIGTERM)...)
@@ -51,11 +51,11 @@ func StopSignals(also ...os.Signal) (_ <-chan os.Signal, end func()) {
 	}
 }
 
-// UntilSecondSignal returns a channel that is closed at the first signal to stop, and a context that
-// ends at the second. stop must be called.
+// UntilSecondSignal returns a channel that the first stop signal closes, and a context that the
+// second one cancels. The caller must call stop.
 func UntilSecondSignal(parent context.Context) (enough <-chan struct{}, ctx context.Context, stop func()) {
 	var also []os.Signal
-	if !signal.Ignored(syscall.SIGHUP) { // the terminal is closed: what was started must end
+	if !signal.Ignored(syscall.SIGHUP) { // child processes must exit when the terminal closes
 		also = append(also, syscall.SIGHUP)
 	}
 	signals, end := StopSignals(also...)

@@ -17,11 +17,11 @@ import (
 	"chronik/protocol/text"
 )
 
-// exactFlags are those whose every character counts.
+// exactFlags are the string flags that are not normalized.
 var exactFlags = []string{"key-separator", "format", "group", "fault-command", "heal-command"}
 
-// normalized is a flag's value that is read as people type it: it brings that into the form which
-// the flag's own type knows.
+// normalized is a flag value that accepts common spellings, such as units and quotes, and converts
+// them to the form that the flag's own type parses.
 type normalized struct {
 	pflag.Value
 	read func(string) (string, error)
@@ -39,7 +39,7 @@ func (v *normalized) Set(s string) error {
 // IsBoolFlag tells pflag that a switch needs no value.
 func (v *normalized) IsBoolFlag() bool { return v.Type() == "bool" }
 
-// NormalizeAllFlags has all flags of a command, and of those below it, read as people type them.
+// NormalizeAllFlags applies NormalizeFlags to a command and all commands below it.
 func NormalizeAllFlags(cmd *cobra.Command) {
 	NormalizeFlags(cmd.Flags())
 	for _, sub := range cmd.Commands() {
@@ -47,7 +47,8 @@ func NormalizeAllFlags(cmd *cobra.Command) {
 	}
 }
 
-// NormalizeFlags does so for a set of flags, whose variables and keys are read in the same way.
+// NormalizeFlags makes flags accept common spellings. That also covers environment variables and
+// configuration keys that are set through the flags.
 func NormalizeFlags(flags *pflag.FlagSet) {
 	flags.VisitAll(func(f *pflag.Flag) {
 		read := readerOf(f)
@@ -55,14 +56,14 @@ func NormalizeFlags(flags *pflag.FlagSet) {
 			return
 		}
 		if f.DefValue == "0s" || f.DefValue == "[]" {
-			f.DefValue = "" // the help does not show it, as for other types' zero
+			f.DefValue = "" // omit the zero default from help
 		}
 		f.Value = &normalized{f.Value, read}
 	})
 }
 
-// readerOf returns how a flag's text is read, nil if its type does it. What the help calls a
-// value says what a string is.
+// readerOf returns a flag's normalizer, or nil if it needs none. For a string, the value's name in
+// the help text selects it.
 func readerOf(f *pflag.Flag) func(string) (string, error) {
 	if f.Name == "super-users" {
 		return principalList
@@ -94,7 +95,7 @@ func readerOf(f *pflag.Flag) func(string) (string, error) {
 	return nil
 }
 
-// convert returns a reader that writes what another one has read in the form of the flag's type.
+// convert builds a normalizer from a parser and a formatter.
 func convert[T any](read func(string) (T, error), write func(T) string) func(string) (string, error) {
 	return func(s string) (string, error) {
 		v, err := read(s)
@@ -105,7 +106,7 @@ func convert[T any](read func(string) (T, error), write func(T) string) func(str
 	}
 }
 
-// Addresses reads a list of HOST[:PORT].
+// Addresses parses a list of HOST[:PORT].
 func Addresses(list, defaultPort string) ([]string, error) {
 	all, err := text.List(list)
 	if err != nil {
@@ -125,7 +126,7 @@ func Addresses(list, defaultPort string) ([]string, error) {
 // Joined joins a list with commas.
 func Joined(list []string) string { return strings.Join(list, ",") }
 
-// wholeNumber reads a number as people count: zeros before it do not make it octal.
+// wholeNumber normalizes an integer. Leading zeros do not make it octal.
 func wholeNumber(s string) (string, error) {
 	word, err := text.Word(s)
 	if err != nil {
@@ -143,8 +144,8 @@ func wholeNumber(s string) (string, error) {
 	return word, nil
 }
 
-// CheckBoolArgs finds a switch that is followed by its value, as in --chaos false: the value would
-// be taken for an argument.
+// CheckBoolArgs rejects a boolean flag followed by a value, as in "--chaos false", where pflag
+// would take the value as an argument.
 func CheckBoolArgs(cmd *cobra.Command, args []string) error {
 	for i, arg := range args[:max(0, len(args)-1)] {
 		name, long := strings.CutPrefix(arg, "--")
@@ -156,26 +157,26 @@ func CheckBoolArgs(cmd *cobra.Command, args []string) error {
 			continue
 		}
 		if value := strings.ToLower(args[i+1]); value == "true" || value == "false" {
-			return WithHint(cmd, fmt.Errorf("the value of --%s stands after an equals sign: --%s=%s", name, name, value))
+			return WithHint(cmd, fmt.Errorf("--%s takes its value after an equals sign: --%s=%s", name, name, value))
 		}
 	}
 	return nil
 }
 
-// IsRemote tells if addr may be on another machine.
+// IsRemote reports whether addr may be on another machine.
 func IsRemote(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil || host == "localhost" {
-		return false // broker.Config.Validate says what is wrong with it
+		return false // broker.Config.Validate reports an invalid address
 	}
 	ip, err := netip.ParseAddr(host)
 	return err != nil || !ip.IsLoopback()
 }
 
-// EnvPrefix begins the name of every variable that the program reads.
+// EnvPrefix is the prefix of Chronik's environment variables.
 const EnvPrefix = "CHRONIK_"
 
-// Pair is a KEY=VALUE of the command line.
+// Pair is a KEY=VALUE argument.
 type Pair struct{ Key, Value string }
 
 // ParsePairs parses the KEY=VALUE arguments of a flag.

@@ -13,11 +13,11 @@ import (
 	"chronik/actors/runtime"
 )
 
-// watchPause is the time between two looks with --watch.
+// watchPause is the refresh interval of --watch.
 const watchPause = time.Second
 
-// WatchPages shows a page again and again, until interrupted or an error. On a
-// terminal each takes the place of the one before if clearing is wanted.
+// WatchPages prints the page from show repeatedly, until an interrupt or an error. With clearing,
+// each page replaces the previous one on a terminal.
 func WatchPages(cmd *cobra.Command, clearing bool, show func(context.Context) (string, error)) error {
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -28,7 +28,7 @@ func WatchPages(cmd *cobra.Command, clearing bool, show func(context.Context) (s
 			return err
 		}
 		if clearing && OnTerminal(out) {
-			page = "\x1b[H\x1b[2J" + page // from the top of an empty screen
+			page = "\x1b[H\x1b[2J" + page // clear the screen
 		}
 		if _, err := io.WriteString(out, page); err != nil {
 			return err

@@ -21,23 +21,21 @@ import (
 // changePause is the time between two requests for the same change.
 const changePause = 500 * time.Millisecond
 
-// patience is how often in a row a node may be not able to answer.
+// patience is the number of consecutive 503 responses that a command tolerates.
 const patience = 20
 
-const changeHelp = `The command asks again until the change is complete and prints what was done and
-what is waited for, and on stderr how far copies are. It can be stopped and run
-again, at any node: it goes on where the cluster is.
+const changeHelp = `The command waits until the change is complete. It prints each step and what it is waiting
+for, and data transfer progress on stderr. If interrupted, run it again on any node.
 
---json prints an object with done, steps (what was done, in words) and waiting
-(what is missing for the rest).`
+--json prints an object with done, steps (completed) and waiting (what blocks the rest).`
 
 func newClusterTransfer() *cobra.Command {
 	var f clusterFlags
 	cmd := &cobra.Command{
-		Use: "transfer-leader SHARD NODE", Short: "Have a node lead a shard",
-		Long: `Have a node lead a shard and be its preferred leader from now on. NODE is an id or
-a name, and needs a replica that votes and is in sync. The metadata shard has no
-preferred leader: it can go elsewhere at the next failure.
+		Use: "transfer-leader SHARD NODE", Short: "Transfer a shard's leadership to a node",
+		Long: `Transfer a shard's leadership to a node, and make that node its preferred leader. NODE is
+an id or a name, and must have an in-sync voting replica. The metadata shard has no
+preferred leader, so its leadership can move again at the next failure.
 
 ` + changeHelp,
 		Example: `  chronik cluster transfer-leader 5 2`,
@@ -50,7 +48,7 @@ preferred leader: it can go elsewhere at the next failure.
 			return f.change(cmd, adminapi.Change{Action: adminapi.ActionTransfer, Shard: shard, Node: a[1]})
 		},
 	}
-	f.Add(cmd, "print the outcome as JSON")
+	f.Add(cmd, "print the result as JSON")
 	return cmd
 }
 
@@ -58,12 +56,13 @@ func newClusterDrain() *cobra.Command {
 	var f clusterFlags
 	cmd := &cobra.Command{
 		Use: "drain NODE", Short: "Move leaders and replicas from a running node to others",
-		Long: `Move the leaders and the replicas of a running node to other nodes. It is refused,
-and nothing is changed, if a shard has no other node to go to. The node stays a
-member and keeps its copy of the metadata, but gets no leaders, replicas, new topics
-or the controller until 'chronik cluster undrain', also over restarts; stop it and
-use 'chronik cluster remove' to give it up. If a node that is to take a replica
-over goes away meanwhile, the drain names it and waits until it is back or removed.
+		Long: `Move the leaders and replicas of a running node to other nodes. If a shard has no other
+node to move to, the command fails and changes nothing. If a receiving node goes down, the
+command names it and waits until it returns or is removed.
+
+The drained node stays a member and keeps its metadata replica. Until 'chronik cluster
+undrain', even across restarts, it gets no leaders, replicas or new topics and does not
+become the controller. To decommission it, stop it and run 'chronik cluster remove'.
 
 ` + changeHelp,
 		Example: `  chronik cluster drain 4`,
@@ -72,25 +71,25 @@ over goes away meanwhile, the drain names it and waits until it is back or remov
 			return f.change(cmd, adminapi.Change{Action: adminapi.ActionDrain, Node: a[0]})
 		},
 	}
-	f.Add(cmd, "print the outcome as JSON")
+	f.Add(cmd, "print the result as JSON")
 	return cmd
 }
 
 func newClusterUndrain() *cobra.Command {
 	var f clusterFlags
 	cmd := &cobra.Command{
-		Use: "undrain NODE", Short: "Let a drained node get leaders and replicas again",
-		Long: `Let a drained node get leaders, replicas and new topics again. Nothing is moved back
-to it by this.
+		Use: "undrain NODE", Short: "Return a drained node to service",
+		Long: `Make a drained node eligible for leaders, replicas and new topics again. The command moves
+nothing back; 'chronik cluster rebalance' does.
 
---json prints an object with done, steps (what was done, in words) and waiting.`,
+--json prints an object with done, steps (completed) and waiting.`,
 		Example: `  chronik cluster undrain 4`,
 		Args:    cli.OneArg("node"),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			return f.change(cmd, adminapi.Change{Action: adminapi.ActionUndrain, Node: a[0]})
 		},
 	}
-	f.Add(cmd, "print the outcome as JSON")
+	f.Add(cmd, "print the result as JSON")
 	return cmd
 }
 
@@ -98,12 +97,12 @@ func newClusterRemove() *cobra.Command {
 	var f clusterFlags
 	var force bool
 	cmd := &cobra.Command{
-		Use: "remove NODE", Short: "Remove a node from the cluster for good", Aliases: []string{"rm"},
-		Long: `Remove a node from the cluster for good. Each shard that it is a member of gets a
-replica on another node first if there is one; a shard that would lose its
-majority refuses. The node cannot come back with its old data directory.
+		Use: "remove NODE", Short: "Remove a node from the cluster permanently", Aliases: []string{"rm"},
+		Long: `Remove a node from the cluster permanently. Each of its shards first gets a replica on
+another node, if one is available. The removal is rejected if a shard would lose its
+quorum. The node cannot rejoin with its old data directory.
 
-A node that runs is removed only with --force: what others can take is moved, then
+Removing a running node requires --force. Its replicas are moved where possible, and then
 the node is told to stop.
 
 ` + changeHelp,
@@ -114,8 +113,8 @@ the node is told to stop.
 			return f.change(cmd, adminapi.Change{Action: adminapi.ActionRemove, Node: a[0], Force: force})
 		},
 	}
-	f.Add(cmd, "print the outcome as JSON")
-	cmd.Flags().BoolVar(&force, "force", false, "also if the node is running")
+	f.Add(cmd, "print the result as JSON")
+	cmd.Flags().BoolVar(&force, "force", false, "remove the node even if it is running")
 	return cmd
 }
 
@@ -125,16 +124,19 @@ func newClusterRebalance() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rebalance", Short: "Spread leaders, replicas and bytes evenly over the nodes and racks",
 		Long: `Spread leaders, replicas and bytes evenly over the nodes, for example after one has
-joined: preferred leaders are chosen anew where a node has two more than another
-that could take one, and preferred leaders lead. Nodes with fewer replicas than
-others take some over, a few at a time (--snapshot-bytes-per-second of the nodes).
-Then partitions move to other shards, online and throttled as well
-(--move-bytes-per-second), until each node is within a tenth of the mean in what it
-stores and leads. Interrupting the command stops nothing that is under way;
-repeating it goes on.
+joined:
 
-With --rack, the replicas of every shard are first spread over the racks, also those
-of manual assignments. With three or more racks the metadata voters are spread last:
+  - Preferred leaders are reassigned where a node has two more than another eligible node,
+    and leadership moves to the preferred leaders.
+  - Replicas move to nodes that have fewer, a few at a time, limited by the nodes'
+    --snapshot-bytes-per-second.
+  - Partitions move between shards online, limited by --move-bytes-per-second, until each
+    node is within 10% of the mean in bytes stored and bytes led.
+
+Interrupting the command does not stop the transfers that have started.
+
+If nodes have a --rack, every shard's replicas are first spread over the racks, including
+manual assignments. With three or more racks the metadata voters are spread last:
 a node that gives up its vote restarts itself, one node at a time.
 
 ` + changeHelp,
@@ -145,12 +147,12 @@ a node that gives up its vote restarts itself, one node at a time.
 			return f.change(cmd, adminapi.Change{Action: adminapi.ActionRebalance, DryRun: dryRun})
 		},
 	}
-	f.Add(cmd, "print the outcome as JSON")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print what would be done, and do nothing")
+	f.Add(cmd, "print the result as JSON")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the steps without applying them")
 	return cmd
 }
 
-// change asks for a change until it is done.
+// change runs a change to completion and prints its steps.
 func (f *clusterFlags) change(cmd *cobra.Command, c adminapi.Change) error {
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -177,11 +179,11 @@ func (f *clusterFlags) change(cmd *cobra.Command, c adminapi.Change) error {
 	return nil
 }
 
-// pursue repeats a request until the change is done and tells what is new each
-// time, and how far it is.
+// pursue repeats the request until the change is complete. It passes new steps and wait reasons to
+// tell.
 func (f *clusterFlags) pursue(ctx context.Context, c adminapi.Change, far *cli.Progress, tell func(line string)) (*adminapi.Progress, error) {
 	total := &adminapi.Progress{Steps: []string{}, Waiting: []string{}}
-	told := make(map[string]bool) // what is waited for
+	told := make(map[string]bool) // wait reasons that were printed
 	for failures := 0; ; {
 		p := new(adminapi.Progress)
 		err := f.Post(ctx, "/api/v1/cluster/"+c.Action, c, p)

@@ -14,7 +14,7 @@ type clusterFlags struct{ cli.AdminFlags }
 // Command returns the cluster command.
 func Command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "cluster", Short: "Show, change and compare the nodes of a cluster", GroupID: cli.GroupNode,
+		Use: "cluster", Short: "Inspect a cluster, and drain, remove or rebalance its nodes", GroupID: cli.GroupNode,
 		Example: `  chronik cluster status
   chronik cluster rebalance --dry-run
   chronik cluster remove 3`,

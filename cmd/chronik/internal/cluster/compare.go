@@ -17,21 +17,21 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// errDifferent ends a comparison that has found something.
+// errDifferent is the result of a comparison that found a difference or missed a replica.
 var errDifferent = errors.New("replicas differ, or could not be compared")
 
 func newClusterCompare() *cobra.Command {
 	var f clusterFlags
 	cmd := &cobra.Command{
-		Use: "compare [TOPIC[:PARTITION]]", Short: "Compare what the replicas of partitions hold",
-		Long: `Compare the replicas of one partition, of a topic's partitions or of all: every byte
-of the record batches, from where all logs have started to where all replicas have
-applied. What compaction has rewritten on any replica, or before one was filled, is
-left out, because each replica does that in its own time. All data are read once on
-each node.
+		Use: "compare [TOPIC[:PARTITION]]", Short: "Verify that the replicas of partitions are identical",
+		Long: `Compare the replicas of one partition, one topic or all topics, byte for byte. The range
+is from the highest log start offset to the lowest applied offset. Offsets that compaction
+has rewritten on any replica, or before a replica received its snapshot, are skipped,
+because replicas compact independently. Each node reads all compared data once.
 
-The exit code is 1 if something differs, is damaged, or if a replica could not be
-asked. --json prints one object for each partition, with topic, partition, from, to,
+The exit code is 1 if replicas differ, data is corrupt, or a replica is unreachable.
+
+--json prints one object for each partition, with topic, partition, from, to,
 compacted, replicas and differences.`,
 		Example: `  chronik cluster compare
   chronik cluster compare orders:3
@@ -55,7 +55,7 @@ type partitionName struct {
 	partition int
 }
 
-// wanted returns the partitions that the argument stands for.
+// wanted returns the partitions that the argument selects.
 func (f *clusterFlags) wanted(ctx context.Context, a []string) ([]partitionName, error) {
 	only, one := "", -1
 	if len(a) == 1 {
@@ -133,7 +133,7 @@ func (f *clusterFlags) compareAll(cmd *cobra.Command, wanted []partitionName) er
 	return nil
 }
 
-// renderTable prints a table, or that it would be empty.
+// renderTable prints a table, or a note if it has no rows.
 func renderTable(out io.Writer, rows int, render func()) {
 	if rows == 0 {
 		fmt.Fprintln(out, "there are no partitions")
@@ -177,7 +177,7 @@ func (f *clusterFlags) compare(ctx context.Context, p partitionName) (*adminapi.
 	}
 }
 
-// answered returns the nodes that took part.
+// answered returns the nodes whose replicas were compared.
 func answered(c *adminapi.Comparison) (nodes []int32) {
 	for _, r := range c.Replicas {
 		if r.Error == "" {
@@ -187,7 +187,7 @@ func answered(c *adminapi.Comparison) (nodes []int32) {
 	return nodes
 }
 
-// results says in words what a comparison found, a line for each difference.
+// results describes a comparison, one line for each difference.
 func results(c *adminapi.Comparison) (lines []string) {
 	for _, d := range c.Differences {
 		line := fmt.Sprintf("DIFFERENT on %s in %d-%d", cli.JoinInts(d.Nodes), d.From, d.To)

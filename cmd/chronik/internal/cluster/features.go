@@ -13,11 +13,10 @@ import (
 func newClusterFeatures() *cobra.Command {
 	var f clusterFlags
 	cmd := &cobra.Command{
-		Use: "features", Short: "Show which level of its formats a cluster uses, and raise it",
-		Long: `Show the level of the formats that the cluster has finalized, and which levels the
-programs of its nodes support. A newer program writes what older ones cannot read
-only after the level that has it was finalized, so that nodes can be replaced by
-newer programs one after the other, and back.
+		Use: "features", Short: "Show or upgrade the cluster's feature level",
+		Long: `Show the cluster's finalized feature level and the highest level that each node supports.
+Nodes use a new format only after its level is finalized. Until then they can be upgraded
+or downgraded one at a time.
 
 --json prints an object with level, upgrade_to (the highest level that all nodes
 support) and nodes (id, name, version, max_level).`,
@@ -29,11 +28,10 @@ support) and nodes (id, name, version, max_level).`,
 			if err != nil {
 				return err
 			}
-			l := levelsOf(c)
 			if f.JSON {
-				return cli.PrintJSON(cmd.OutOrStdout(), l)
+				return cli.PrintJSON(cmd.OutOrStdout(), levelsOf(c))
 			}
-			l.print(cmd.OutOrStdout())
+			printLevels(cmd.OutOrStdout(), c)
 			return nil
 		},
 	}
@@ -46,10 +44,9 @@ func newFeaturesUpgrade() *cobra.Command {
 	var f clusterFlags
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use: "upgrade", Short: "Finalize the highest level that all nodes support",
-		Long: `Finalize the highest level that the programs of all nodes support, also of those
-that are away. There is no way back: programs that support less are refused from
-then on.
+		Use: "upgrade", Short: "Finalize the highest feature level that all nodes support",
+		Long: `Finalize the highest feature level that all nodes support, including nodes that are down.
+This cannot be undone: the cluster then rejects binaries that do not support the level.
 
 ` + changeHelp,
 		Example: `  chronik cluster features upgrade --dry-run
@@ -59,18 +56,19 @@ then on.
 			return f.change(cmd, adminapi.Change{Action: adminapi.ActionUpgrade, DryRun: dryRun})
 		},
 	}
-	f.Add(cmd, "print the outcome as JSON")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print what would be done, and do nothing")
+	f.Add(cmd, "print the result as JSON")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the steps without applying them")
 	return cmd
 }
 
-// Levels are what a cluster uses and what its nodes support.
+// Levels is the JSON output of "cluster features".
 type Levels struct {
 	Level     uint32      `json:"level"`
 	UpgradeTo uint32      `json:"upgrade_to"`
 	Nodes     []NodeLevel `json:"nodes"`
 }
 
+// NodeLevel is the highest feature level that a node supports.
 type NodeLevel struct {
 	ID       int32  `json:"id"`
 	Name     string `json:"name"`
@@ -87,15 +85,16 @@ func levelsOf(c *adminapi.Cluster) Levels {
 	return l
 }
 
-func (l *Levels) print(out io.Writer) {
-	text.Fprintf(out, "level %d is finalized", l.Level)
-	if l.UpgradeTo > l.Level {
-		text.Fprintf(out, ", all nodes support %d: 'chronik cluster features upgrade' raises it", l.UpgradeTo)
+func printLevels(out io.Writer, c *adminapi.Cluster) {
+	text.Fprintf(out, "level %d is finalized", c.Level)
+	if c.UpgradeTo > c.Level {
+		text.Fprintf(out, ", all nodes support %d: 'chronik cluster features upgrade' raises it", c.UpgradeTo)
 	}
 	text.Fprintf(out, "\n\n")
 	w := cli.NewTable(out, "node", "name", "version", "supports up to")
-	for _, n := range l.Nodes {
-		w.AppendRow([]any{n.ID, n.Name, cli.OrNone(n.Version), n.MaxLevel})
+	for i := range c.Nodes {
+		n := &c.Nodes[i]
+		w.AppendRow([]any{n.ID, nodeName(n), cli.OrNone(n.Version), n.MaxLevel})
 	}
 	w.Render()
 }

@@ -22,9 +22,9 @@ func newClusterStatus() *cobra.Command {
 	var f clusterFlags
 	var watch bool
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show nodes, shards and what is wrong",
-		Long: `Show the cluster's problems in words, its nodes, and its shards: who leads each,
-where its replicas are, and how many log entries each of them lacks.
+		Use: "status", Short: "Show nodes, shards and problems",
+		Long: `Show the cluster's problems, nodes and shards. Each shard lists its leader and its
+replicas, with the number of log entries that each replica is behind.
 
 --json prints the object that the node serves at /api/v1/cluster, with cluster_id,
 node, controller, nodes, shards, moves, problems, notes and counts; unknown values
@@ -49,7 +49,7 @@ are null. With --watch it prints one object per second.`,
 		},
 	}
 	f.Add(cmd, "print the cluster as JSON")
-	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "show it again each second, until interrupted")
+	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "refresh every second until interrupted")
 	return cmd
 }
 
@@ -58,8 +58,8 @@ func (f *clusterFlags) status(ctx context.Context) (*adminapi.Cluster, error) {
 	return &c, f.Get(ctx, "/api/v1/cluster", &c)
 }
 
-// page returns what --watch shows once. A node that does not answer is shown as
-// that: it may come back.
+// page returns one page of --watch. An unreachable node is shown as an error line, since it may
+// come back.
 func (f *clusterFlags) page(ctx context.Context) (string, error) {
 	var page strings.Builder
 	c, err := f.status(ctx)
@@ -113,8 +113,7 @@ func printCluster(out io.Writer, c *adminapi.Cluster) {
 	}
 }
 
-// nodeName returns the name that a node was given, or else its logical one: its address is
-// told anyway.
+// nodeName returns a node's name in tables: its --name, or else its generated name.
 func nodeName(n *adminapi.Node) string {
 	if n.Label == "" || n.Label == n.KafkaAddr {
 		return n.Name
@@ -122,8 +121,7 @@ func nodeName(n *adminapi.Node) string {
 	return n.Label
 }
 
-// moveText tells how far a move is: what is done of what, how fast, and how long
-// it takes at that rate.
+// moveText formats a move's progress, rate and remaining time.
 func moveText(m *adminapi.Move) (done, rate, left string) {
 	done, rate, left = "-", "-", "-"
 	if m.BytesDone != nil && m.BytesTotal != nil {
@@ -144,15 +142,15 @@ func moveText(m *adminapi.Move) (done, rate, left string) {
 func nodeState(c *adminapi.Cluster, n *adminapi.Node) string {
 	switch {
 	case n.Fenced:
-		return "away (" + n.Gossip + ")"
+		return "down (" + n.Gossip + ")"
 	case n.Cordoned && !n.LinkUp && n.ID != c.Node:
-		return "drained, not reached"
+		return "drained, unreachable"
 	case n.Cordoned:
 		return "drained"
 	case n.ID == c.Node:
-		return "up, answers"
+		return "up, queried"
 	case !n.LinkUp:
-		return "up, not reached"
+		return "up, unreachable"
 	}
 	return "up"
 }
@@ -171,8 +169,8 @@ func orZeroDash(n uint64) string {
 	return strconv.FormatUint(n, 10)
 }
 
-// replicasText tells of each replica its node, what it lacks if that is known,
-// and what is special about it: 1 (0), 2 (17, not in sync), 3 (?, leaving).
+// replicasText formats each replica as its node, lag and state, for example: 1 (0), 2 (17, not in
+// sync), 3 (?, leaving).
 func replicasText(s *adminapi.Shard) string {
 	out := make([]string, 0, len(s.Replicas))
 	for _, r := range s.Replicas {
@@ -187,10 +185,10 @@ func replicasText(s *adminapi.Shard) string {
 			state += ", " + r.Role
 		}
 		if f := r.Fill; f != nil && f.BytesTotal > 0 {
-			state += fmt.Sprintf(", %d%% filled", 100*f.BytesDone/f.BytesTotal)
+			state += fmt.Sprintf(", %d%% copied", 100*f.BytesDone/f.BytesTotal)
 		}
 		if r.Damaged > 0 {
-			state += fmt.Sprintf(", %d damaged", r.Damaged)
+			state += fmt.Sprintf(", %d corrupt", r.Damaged)
 		}
 		if r.Diverged {
 			state += ", diverged"

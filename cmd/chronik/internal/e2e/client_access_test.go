@@ -163,5 +163,5 @@ func TestEncryptedConnectionToAnOpenPort(t *testing.T) {
 			nc.Close()
 		}
 	}()
-	chronik(t, "", "topic", "list", "--tls", "--bootstrap", ln.Addr().String()).fails(t, cli.ExitFailure, "does it without --tls?")
+	chronik(t, "", "topic", "list", "--tls", "--bootstrap", ln.Addr().String()).fails(t, cli.ExitFailure, "connect without --tls")
 }

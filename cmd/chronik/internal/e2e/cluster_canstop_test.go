@@ -45,6 +45,6 @@ func TestCanStopExitCode(t *testing.T) {
 	chronik(t, "", "cluster", "can-stop", "--wait=1m", mock(self, response{503, `{"error":"starting"}`}, response{200, no}, response{200, yes})).ok(t)
 	chronik(t, "", "cluster", "can-stop", "--wait=1h", mock(self, response{409, `{"error":"there is no node"}`})).fails(t, cli.ExitFailure, "there is no node")
 	chronik(t, "", "cluster", "can-stop", "--wait=1h", mock(self, response{405, ""})).fails(t, cli.ExitFailure, "older version")
-	chronik(t, "", "cluster", "can-stop", mock(self, response{200, `{}`})).fails(t, cli.ExitFailure, "does not answer like a chronik node")
+	chronik(t, "", "cluster", "can-stop", mock(self, response{200, `{}`})).fails(t, cli.ExitFailure, "is not the admin API of a Chronik node")
 	chronik(t, "", "cluster", "can-stop", "", mock(self)).fails(t, cli.ExitUsage, "node is missing")
 }

@@ -100,10 +100,10 @@ func TestClusterStatusTable(t *testing.T) {
 	for _, line := range []string{
 		`^cluster abc, 4 nodes, 3 shards, 1 topic, 12 partitions, controller 2$`,
 		`^! it burns$`, `^! node 3 did not tell$`,
-		`^ +1 +n1 +up, answers +h:1 +h:2 +1 +2 +- +1$`, `^ +2 +n2 +up +-`, `^ +3 +n3 +up, not reached`, `^ +4 +n4 +away \(left\) .* r +-$`,
+		`^ +1 +n1 +up, queried +h:1 +h:2 +1 +2 +- +1$`, `^ +2 +n2 +up +-`, `^ +3 +n3 +up, unreachable`, `^ +4 +n4 +down \(left\) .* r +-$`,
 		`^ +1 +meta +2 +- +7 +0 +2 \(0\)  1 \(17, not in sync, non-voter\)$`, `^ +2 +data +- +1 +- +12 +1 \(\?, leaving\)$`,
 		`^t +3 +2 +5 +pulling +- +- +-$`, `^t +4 +2 +5 +pulling +3.0MiB of 1.0GiB +2.0KiB/s +12.3s$`, `^t +5 +2 +5 +sealed +- +- +nobody leads$`,
-		`^ +3 +data .* 1 \(\?, 2 damaged\)  2 \(\?, diverged\)$`,
+		`^ +3 +data .* 1 \(\?, 2 corrupt\)  2 \(\?, diverged\)$`,
 	} {
 		require.Regexp(t, "(?m)"+line, out)
 	}

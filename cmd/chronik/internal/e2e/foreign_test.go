@@ -144,12 +144,12 @@ func TestOtherServicesAreNoNodes(t *testing.T) {
 				r.fails(t, cli.ExitFailure, "there is no t in the cluster")
 				continue
 			}
-			r.fails(t, cli.ExitFailure, "does not answer like a chronik node")
+			r.fails(t, cli.ExitFailure, "is not the admin API of a Chronik node")
 			require.Empty(t, r.out, args)
 		}
 		s.Close()
 	}
 	missing := httptest.NewServer(http.NotFoundHandler())
 	defer missing.Close()
-	chronik(t, "", "cluster", "status", "--admin", missing.URL).fails(t, cli.ExitFailure, "is it the admin address of a chronik node?")
+	chronik(t, "", "cluster", "status", "--admin", missing.URL).fails(t, cli.ExitFailure, "it is not the admin API of a Chronik node")
 }

@@ -14,12 +14,11 @@ import (
 	"chronik/cmd/chronik/internal/cli"
 )
 
-// manColumns is how wide a table of flags is: what a page's margin leaves of a terminal.
+// manColumns is the width of a flag table: a terminal less the page's margin.
 const manColumns = 72
 
-// newMan makes the manual from the commands' own help, for packages. A command's help is
-// plain text with tables of its own, which generators that expect Markdown would join and
-// take stars out of.
+// newMan generates man pages from the commands' help. Cobra's generator expects Markdown, and would
+// reflow the plain-text tables and drop asterisks.
 func newMan() *cobra.Command {
 	return &cobra.Command{
 		Use: "man DIR", Hidden: true, Short: "Write manual pages of all commands into a directory",
@@ -101,7 +100,7 @@ func printPage(out io.Writer, cmd *cobra.Command, date string) {
 
 func printAsIs(out io.Writer, lines string) { fmt.Fprintf(out, ".PP\n.nf\n%s\n.fi\n", Roff(lines)) }
 
-// Roff keeps text from being obeyed: escapes, and lines that begin like requests.
+// Roff escapes backslashes, hyphens and lines that roff would read as requests.
 func Roff(text string) string {
 	text = strings.NewReplacer(`\`, `\e`, `-`, `\-`, "\n.", "\n\\&.", "\n'", "\n\\&'").Replace(text)
 	if strings.HasPrefix(text, ".") || strings.HasPrefix(text, "'") {

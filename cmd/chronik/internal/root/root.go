@@ -37,7 +37,7 @@ func Command() *cobra.Command {
 		Long: `Chronik is an event broker that speaks the Kafka protocol: one binary, every
 partition replicated by Raft and fsynced before it is acknowledged.
 
-Exit codes: 0 done, 1 failed, 2 wrong usage, 74 the node's storage failed.`,
+Exit codes: 0 success, 1 failure, 2 usage error, 74 storage failure of the node.`,
 		Example: `  chronik start                                run a broker on 127.0.0.1:9092
   echo hello | chronik produce greetings       write a record
   chronik consume greetings --from-beginning   read it back`,

@@ -15,7 +15,7 @@ import (
 // Main runs the process's command line and exits.
 func Main() {
 	if len(os.Args) > 1 && os.Args[1] == "start" {
-		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // it is to read its files again, and has read none yet
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // SIGHUP reloads files; do not die of one during startup
 		start.RelaxTimers()
 		out, errOut := start.NewRelay(os.Stdout), start.NewRelay(os.Stderr)
 		code := Run(context.Background(), os.Args[1:], os.Stdin, out, errOut)

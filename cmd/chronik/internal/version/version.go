@@ -24,9 +24,8 @@ type Info struct {
 func Command() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "version", Short: "Print the version of this program", GroupID: cli.GroupNode,
-		Long: `Print the version of this program, the commit it was built from, and the Go
-release and platform it was built for.
+		Use: "version", Short: "Print the version", GroupID: cli.GroupNode,
+		Long: `Print the version, commit, Go release and platform of this binary.
 
 --json prints an object with version, commit, modified, go, platform.`,
 		Example: `  chronik version
@@ -41,10 +40,11 @@ release and platform it was built for.
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the version as JSON")
 	return cmd
 }
 
+// BuildVersion returns the version of this binary.
 func BuildVersion() Info {
 	v := Info{Version: cli.Version, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()

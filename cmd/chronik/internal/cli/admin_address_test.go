@@ -1,11 +1,9 @@
-package cluster
+package cli
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"chronik/cmd/chronik/internal/cli"
 )
 
 // Goal: commands that run beside a node, such as a container's health check, find its admin API.
@@ -15,6 +13,6 @@ func TestOwnAdminAddress(t *testing.T) {
 		"": "", "127.0.0.1:0": "", "not an address": "",
 		"0.0.0.0:9700": "127.0.0.1:9700", ":9700": "127.0.0.1:9700", "[::]:9700": "127.0.0.1:9700", "10.0.0.7:9700": "10.0.0.7:9700",
 	} {
-		require.Equal(t, want, cli.OwnAdminAddress(listen), listen)
+		require.Equal(t, want, OwnAdminAddress(listen), listen)
 	}
 }

@@ -99,7 +99,7 @@ func TestFounderWaitsForAClusterThatMayLive(t *testing.T) {
 		_, err := broker.Start(ctx, cfg)
 		ended <- err
 	}()
-	want := "not here: " + storedName(t, &settings) + " (in another cluster, " + other.ClusterID() + "), away"
+	want := "missing: " + storedName(t, &settings) + " (in another cluster, " + other.ClusterID() + "); away"
 	brokertest.Eventually(t, func() bool {
 		resp, err := http.Get("http://" + cfg.AdminAddr + "/ready")
 		if err != nil {

@@ -12,9 +12,9 @@ type Preference struct {
 	From, To int32 // broker ids
 }
 
-// String says what it does.
-func (p Preference) String() string {
-	return fmt.Sprintf("shard %d: broker %d becomes the preferred leader instead of broker %d", p.Command.Shard, p.To, p.From)
+// Describe explains the change to an operator, with the node names from image.
+func (p Preference) Describe(image *metafsm.Image) string {
+	return fmt.Sprintf("shard %d: broker %s becomes the preferred leader instead of broker %s", p.Command.Shard, image.NodeNames(p.To), image.NodeNames(p.From))
 }
 
 // EvenLeaders returns the fewest changes of preferred leaders after which no

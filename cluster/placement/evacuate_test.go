@@ -108,7 +108,7 @@ func TestPreferredLeadersAreEven(t *testing.T) {
 			}
 		}
 		for _, p := range EvenLeaders(r.m.Image()) {
-			require.NotEmpty(rt, p.String())
+			require.NotEmpty(rt, p.Describe(r.m.Image()))
 			r.must(&p.Command)
 			moved++
 		}

@@ -19,9 +19,9 @@ type Replacement struct {
 	Commands []metafsm.Command
 }
 
-// String says what it does.
-func (r Replacement) String() string {
-	s := fmt.Sprintf("shard %d: broker %d gets the replica of broker %d", r.Shard, r.To, r.From)
+// Describe explains the change to an operator, with the node names from image.
+func (r Replacement) Describe(image *metafsm.Image) string {
+	s := fmt.Sprintf("shard %d: broker %s gets the replica of broker %s", r.Shard, image.NodeNames(r.To), image.NodeNames(r.From))
 	if r.Spreads {
 		s += " to spread the shard over the racks"
 	}

@@ -57,7 +57,7 @@ func oneNodeMore(t *testing.T, size int64) {
 		r.settle(p)
 		plan := EvenReplicas(r.m.Image())
 		require.NotEmpty(t, plan)
-		require.Contains(t, plan[0].String(), "gets the replica of broker")
+		require.Contains(t, plan[0].Describe(r.m.Image()), "gets the replica of broker")
 		r.evenOut()
 		r.carryOut(EvenPartitions(r.m.Image(), sizes, p), sizes)
 		byNode := spread(r.m.Image(), sizes)

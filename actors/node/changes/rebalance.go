@@ -40,7 +40,7 @@ func (x *change) balanceReplicas(ctx context.Context, dryRun bool) (even bool, e
 	plan := placement.EvenReplicas(x.image)
 	if dryRun {
 		for i := range plan {
-			x.step("%s", plan[i].String())
+			x.step("%s", plan[i].Describe(x.image))
 		}
 		if len(plan) > 0 {
 			x.step("then partitions move until bytes and leaders are even")
@@ -53,7 +53,7 @@ func (x *change) balanceReplicas(ctx context.Context, dryRun bool) (even bool, e
 				return false, err
 			}
 		}
-		x.step("%s", r.String())
+		x.step("%s", r.Describe(x.image))
 	}
 	return len(plan) == 0, nil
 }
@@ -133,7 +133,7 @@ func (x *change) balanceLeaders(ctx context.Context, dryRun bool) error {
 				return err
 			}
 		}
-		x.step("%s", p.String())
+		x.step("%s", p.Describe(x.image))
 	}
 	x.out.Done = true
 	for _, s := range x.image.Shards() {

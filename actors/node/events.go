@@ -131,8 +131,8 @@ func (n *Node) TransferLeaders(ctx context.Context) error {
 
 // RoomChanged notifies the actors that depend on DiskFull.
 func (n *Node) RoomChanged() {
-	n.Checkpointer.Send(checkpointer.RoomChanged{})
-	n.Replicas.Send(replicas.RoomChanged{})
+	n.Checkpointer.Send(checkpointer.DiskSpaceChanged{})
+	n.Replicas.Send(replicas.DiskSpaceChanged{})
 }
 
 // starve records whether checkpoints fail for lack of space. It runs on the checkpointer's turn.

@@ -25,7 +25,7 @@ func (n *Node) StartMetadata() error {
 	c.Shards, c.Shard, c.Compact, c.Fatal, c.Go = n.Shards.IDs, n.Shards.Get, n.Raft.Compact, n.Fatal, n.Jobs("checkpoint")
 	c.Full, c.Starved, c.Reserve, c.Metrics = n.DiskFull, n.starve, &n.Dir.Reserve, checkpointer.NewMetrics(n.ports.Metrics)
 	// The checkpointer has missed earlier changes of free disk space.
-	roomMayHaveChanged := func(ref *runtime.Ref) { ref.Send(checkpointer.RoomChanged{}) }
+	roomMayHaveChanged := func(ref *runtime.Ref) { ref.Send(checkpointer.DiskSpaceChanged{}) }
 	if err := n.Spawn(&n.Checkpointer, "checkpointer", func() runtime.Actor { return checkpointer.New(c) }, roomMayHaveChanged); err != nil {
 		return err
 	}

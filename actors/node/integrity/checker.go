@@ -66,7 +66,7 @@ func New(deps Deps, opts Options) *Checker {
 func (k *Checker) Start() error {
 	k.measure()
 	metrics := repair.NewMetrics(k.Metrics)
-	opts := repair.Options{Damaged: k.damaged, Publish: k.publishOffline, Mend: k.repairPartition, Run: k.Jobs("repair"), Metrics: metrics}
+	opts := repair.Options{Damaged: k.damaged, Publish: k.publishOffline, Repair: k.repairPartition, Run: k.Jobs("repair"), Metrics: metrics}
 	foundBefore := func(ref *runtime.Ref) { ref.Send(repair.Found{}) }
 	if err := k.Spawn(&k.repair, "repair", func() runtime.Actor { return repair.New(opts) }, foundBefore); err != nil {
 		return err

@@ -68,7 +68,7 @@ func (k *Checker) repairPartition(ctx context.Context, t repair.Target) error {
 	}
 	name := k.PartitionName(t.Partition)
 	begin := k.Work.Now()
-	bytes, err := repair.Mend(ctx, l, k.peersFor(s, t), k.opts.FillPace)
+	bytes, err := repair.Repair(ctx, l, k.peersFor(s, t), k.opts.FillPace)
 	switch {
 	case errors.Is(err, partlog.ErrSync):
 		k.Fatal(err)

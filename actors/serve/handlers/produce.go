@@ -305,7 +305,7 @@ func (p *producePart) OpDone(op *commit.Op) {
 		p.refuse(c.h, e, message)
 		p.resp.LogStartOffset = -1
 	} else {
-		op.Missed.Came(op.Origin, op.Batch)
+		op.Missed.Appended(op.Origin, op.Batch)
 		p.resp.BaseOffset = res.BaseOffset
 		if p.stamped {
 			p.resp.LogAppendTimeMs = res.AppendTimeMs

@@ -80,12 +80,12 @@ type Due struct {
 	Pressed bool
 }
 
-// RoomChanged tells that the disk has got full or has room again.
-type RoomChanged struct{}
+// DiskSpaceChanged tells that the disk has got full or has room again.
+type DiskSpaceChanged struct{}
 
 type (
 	tick     struct{}
-	roomDue  struct{}
+	retryDue  struct{}
 	finished struct {
 		of      *Actor // the instance whose job it was
 		shardID uint64
@@ -97,9 +97,9 @@ type (
 	}
 )
 
-// roomPause is the time between two attempts while the disk is full. What a checkpoint
+// retryPause is the time between two attempts while the disk is full. What a checkpoint
 // would hold is in the log meanwhile.
-const roomPause = time.Second
+const retryPause = time.Second
 
 // refusalsMax is how many checkpoints of a shard the disk may refuse one after the other for
 // another reason than a lack of room.
@@ -121,7 +121,7 @@ type Actor struct {
 	running bool
 	starved map[uint64]struct{} // shards that wait for room
 	refused map[uint64]int      // checkpoints that the disk refused in a row, by shard
-	room    *runtime.Timer      // for another attempt of those
+	retry    *runtime.Timer      // for another attempt of those
 	ctx     context.Context     //nolint:containedctx // ends the job under way
 	cancel  context.CancelFunc
 }
@@ -150,8 +150,8 @@ func New(opts Options) *Actor {
 func (a *Actor) Started(ctx *runtime.Context) {
 	a.self = ctx.Self()
 	a.timer = ctx.NewTimer(tick{})
-	a.rest(ctx)
-	a.room = ctx.NewTimer(roomDue{})
+	a.schedule(ctx)
+	a.retry = ctx.NewTimer(retryDue{})
 	a.opts.Starved(nil)
 }
 
@@ -169,12 +169,12 @@ func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 			a.enqueue(id)
 			a.pressed[id] = a.pressed[id] || a.opts.Full()
 		}
-		a.rest(ctx)
-	case RoomChanged:
+		a.schedule(ctx)
+	case DiskSpaceChanged:
 		if ctx.Steady().Add(a.interval()).Before(a.next) { // changes again and again put nothing off
-			a.rest(ctx)
+			a.schedule(ctx)
 		}
-	case roomDue:
+	case retryDue:
 		for _, id := range slices.Sorted(maps.Keys(a.refused)) {
 			a.enqueue(id)
 		}
@@ -216,7 +216,7 @@ func (a *Actor) wait(ctx *runtime.Context, m *finished) {
 		a.starved[m.shardID], a.refused[m.shardID] = struct{}{}, 0
 	}
 	a.pressed[m.shardID] = a.pressed[m.shardID] || m.pressed
-	a.room.Reset(roomPause)
+	a.retry.Reset(retryPause)
 }
 
 // proceed notes that a shard does not wait for the disk, or not any more.
@@ -231,8 +231,8 @@ func (a *Actor) proceed(id uint64) {
 	}
 }
 
-// rest sets the timer for the next interval.
-func (a *Actor) rest(ctx *runtime.Context) {
+// schedule sets the timer for the next interval.
+func (a *Actor) schedule(ctx *runtime.Context) {
 	a.next = ctx.Steady().Add(a.interval())
 	a.timer.Reset(a.interval())
 }

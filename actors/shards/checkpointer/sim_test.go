@@ -277,7 +277,7 @@ func TestChangesOfRoomPutNothingOff(t *testing.T) {
 		s := &shard{w: w, id: 1, applied: 7}
 		w.shards[1], w.nearly = s, nearly
 		for at := time.Duration(0); at < within; at += time.Second {
-			w.sim.After(at, "room", func() { w.ref.Send(checkpointer.RoomChanged{}) })
+			w.sim.After(at, "room", func() { w.ref.Send(checkpointer.DiskSpaceChanged{}) })
 		}
 		w.sim.RunFor(within, 1<<20)
 		require.EqualValues(t, 7, s.durable, "nearly full: %v", nearly)

@@ -98,8 +98,8 @@ func (m *Missed) end() {
 	}
 }
 
-// Came takes in that a batch was appended, so that it is not expected any more.
-func (m *Missed) Came(at Origin, b batch.Batch) {
+// Appended takes in that a batch was appended, so that it is not expected any more.
+func (m *Missed) Appended(at Origin, b batch.Batch) {
 	if m.count.Load() == 0 {
 		return
 	}

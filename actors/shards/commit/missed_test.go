@@ -75,7 +75,7 @@ func TestMissed(t *testing.T) {
 	require.Zero(t, m.count.Load(), "batches need no lock again")
 	m.Note(at, idempotent(t, 9))
 	require.True(t, m.Before(at, idempotent(t, 10)))
-	m.Came(at, idempotent(t, 9))
+	m.Appended(at, idempotent(t, 9))
 	require.False(t, m.Before(at, idempotent(t, 10)))
 	require.Zero(t, m.count.Load())
 }

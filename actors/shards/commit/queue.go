@@ -123,7 +123,7 @@ type Queue struct {
 
 	lanes    lanes
 	flights  []*flight     // in the order of proposal
-	heard    time.Duration // when something was applied last
+	lastApplied    time.Duration // when something was applied last
 	inBytes  int
 	free     []*flight
 	builder  entry.Builder
@@ -211,7 +211,7 @@ func (q *Queue) Receive(ctx *runtime.Context, msg any) {
 	case retryDue:
 		q.resume(ctx)
 	case orphaned:
-		q.giveUpOrphans()
+		q.failOrphans()
 	default:
 		ctx.Logger().Error().Type("message", msg).Msg("bug: unknown message")
 	}
@@ -473,7 +473,7 @@ func (q *Queue) find(token uint64) int {
 
 // applied resolves flights by (term, run, seq).
 func (q *Queue) applied(ctx *runtime.Context, m *Applied) {
-	q.heard = ctx.Elapsed()
+	q.lastApplied = ctx.Elapsed()
 	for i := range m.Entries {
 		e := &m.Entries[i]
 		items := m.of(e)
@@ -640,23 +640,23 @@ func (q *Queue) follow(m raft.LeaderInfo) {
 // restored answers everything that was proposed. A fence that comes later would
 // say of it that it was not applied, but it may be part of the new state (R3).
 func (q *Queue) restored() {
-	q.forget()
+	q.failInFlight()
 	if q.phase == fencing {
 		q.retry.Reset(retryInterval) // the fence was among it
 	}
 	q.watchers.wakeAll()
 }
 
-// giveUpOrphans answers what was proposed while this node led, if it still does
+// failOrphans answers what was proposed while this node led, if it still does
 // not lead again and no other leader's fence has told the outcome.
-func (q *Queue) giveUpOrphans() {
+func (q *Queue) failOrphans() {
 	if q.phase == following {
-		q.forget()
+		q.failInFlight()
 	}
 }
 
-// forget answers what was proposed: its outcome is not known.
-func (q *Queue) forget() {
+// failInFlight answers what was proposed: its outcome is not known.
+func (q *Queue) failInFlight() {
 	for _, f := range q.flights {
 		q.failOps(f.ops, ErrUnknownOutcome)
 		q.recycle(f)
@@ -689,18 +689,18 @@ func (q *Queue) sweepDeadlines(ctx *runtime.Context) {
 		finish(op, Result{Err: ErrTimedOut})
 	})
 	q.publishOldest()
-	q.doubt(now)
+	q.detectLoss(now)
 	if len(q.flights) == 0 && q.inBytes != 0 {
 		ctx.Logger().Error().Int("bytes", q.inBytes).Msg("bug: the window holds bytes and no entry")
 	}
 }
 
-// doubt takes the oldest entry of the present run for lost if nothing has been applied
+// detectLoss takes the oldest entry of the present run for lost if nothing has been applied
 // for too long: on a slow disk or link many may wait for longer, one after the other.
 // Entries of runs before wait for the fence.
-func (q *Queue) doubt(now time.Duration) {
+func (q *Queue) detectLoss(now time.Duration) {
 	i := slices.IndexFunc(q.flights, func(f *flight) bool { return f.term == q.term && f.run == q.run })
-	if i >= 0 && now-max(q.flights[i].at, q.heard) >= lossTimeout {
+	if i >= 0 && now-max(q.flights[i].at, q.lastApplied) >= lossTimeout {
 		q.lost(q.flights[i].token)
 	}
 }

@@ -25,8 +25,8 @@ type Options struct {
 	// ChunkBytes is how much is pulled and imported at once; 0 means a quarter of
 	// what the rate allows in a second, between 64 KiB and 1 MiB.
 	ChunkBytes int
-	// AtOnce is how many moves are worked on at a time; 0 means 2.
-	AtOnce int
+	// Concurrency is how many moves are worked on at a time; 0 means 2.
+	Concurrency int
 	// Progress is where the actor tells how far its moves are; nil means nowhere.
 	Progress *Progress
 	// Run runs a job beside the actor; nil means a new goroutine.
@@ -42,7 +42,7 @@ func (o *Options) EnsureDefaults() {
 	if o.ChunkBytes == 0 {
 		o.ChunkBytes = chunkBytes(o.BytesPerSecond)
 	}
-	o.AtOnce = cmp.Or(o.AtOnce, 2)
+	o.Concurrency = cmp.Or(o.Concurrency, 2)
 	if o.Progress == nil {
 		o.Progress = new(Progress)
 	}
@@ -59,7 +59,7 @@ type (
 		out outcome
 		err error
 	}
-	lookDue struct{}
+	wakeDue struct{}
 )
 
 // MessageClass implements runtime.Classed: a completion.
@@ -103,7 +103,7 @@ func New(opts Options) *Actor {
 // Started implements runtime.Starter.
 func (a *Actor) Started(ctx *runtime.Context) {
 	a.self = ctx.Self()
-	a.timer = ctx.NewTimer(lookDue{})
+	a.timer = ctx.NewTimer(wakeDue{})
 	a.opts.Resume(a.self)
 }
 
@@ -128,7 +128,7 @@ func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 		a.leads[m.ShardID] = m.Serves
 	case *stepDone:
 		a.done(ctx, m)
-	case lookDue:
+	case wakeDue:
 	default:
 		ctx.Logger().Error().Type("message", msg).Msg("bug: unknown message")
 	}
@@ -157,7 +157,7 @@ func (a *Actor) Drained(ctx *runtime.Context) {
 			if wake.IsZero() || due.Before(wake) {
 				wake = due
 			}
-		case len(a.busy) < a.opts.AtOnce:
+		case len(a.busy) < a.opts.Concurrency:
 			a.start(m, now)
 		}
 	}

@@ -19,9 +19,9 @@ type Options struct {
 	// Publish tells the rest of the node and the other nodes what is damaged now.
 	// It is called on the actor's turn, with what Damaged has returned.
 	Publish func(damaged []Target)
-	// Mend rebuilds a partition from other replicas; it blocks and is called by
+	// Repair rebuilds a partition from other replicas; it blocks and is called by
 	// Run. [ErrAlone] means that nobody has it.
-	Mend func(ctx context.Context, t Target) error
+	Repair func(ctx context.Context, t Target) error
 	// Run runs a job beside the actor; nil means a new goroutine.
 	Run     func(job func())
 	Metrics *Metrics
@@ -31,8 +31,8 @@ type Options struct {
 type Found struct{}
 
 type (
-	lookDue struct{}
-	mended  struct {
+	scanDue struct{}
+	repairDone  struct {
 		by     *Actor
 		target Target
 		err    error
@@ -40,9 +40,9 @@ type (
 )
 
 const (
-	// lookInterval is the time between two looks at what is damaged, should the
+	// scanInterval is the time between two looks at what is damaged, should the
 	// news of one have been lost.
-	lookInterval = 10 * time.Second
+	scanInterval = 10 * time.Second
 	// retryMin and retryMax bound the pause after an attempt that failed; it
 	// doubles each time.
 	retryMin = time.Second
@@ -80,7 +80,7 @@ func New(opts Options) *Actor {
 // Started implements runtime.Starter.
 func (a *Actor) Started(ctx *runtime.Context) {
 	a.self = ctx.Self()
-	a.timer = ctx.NewTimer(lookDue{})
+	a.timer = ctx.NewTimer(scanDue{})
 	a.timer.Reset(0)
 }
 
@@ -93,8 +93,8 @@ func (a *Actor) Abandon(*runtime.Context, error) { a.cancel() }
 // Receive implements runtime.Actor.
 func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
-	case Found, lookDue:
-	case *mended:
+	case Found, scanDue:
+	case *repairDone:
 		if m.by != a {
 			return // of an instance that failed
 		}
@@ -109,7 +109,7 @@ func (a *Actor) Drained(ctx *runtime.Context) {
 	damaged := a.opts.Damaged()
 	a.opts.Publish(damaged)
 	a.forget(damaged)
-	wait := lookInterval
+	wait := scanInterval
 	for _, t := range damaged {
 		if a.busy {
 			break
@@ -140,13 +140,13 @@ func (a *Actor) forget(damaged []Target) {
 
 func (a *Actor) start(t Target) {
 	a.busy = true
-	self, mend, ctx := a.self, a.opts.Mend, a.ctx
+	self, mend, ctx := a.self, a.opts.Repair, a.ctx
 	a.opts.Run(func() {
-		self.Send(&mended{by: a, target: t, err: mend(ctx, t)})
+		self.Send(&repairDone{by: a, target: t, err: mend(ctx, t)})
 	})
 }
 
-func (a *Actor) done(ctx *runtime.Context, m *mended) {
+func (a *Actor) done(ctx *runtime.Context, m *repairDone) {
 	a.busy = false
 	log := ctx.Logger().With().Uint64("shard", m.target.Shard).Uint64("partition_id", m.target.Partition).Logger()
 	if m.err == nil {

@@ -70,7 +70,7 @@ func newWorld(seed uint64) *world {
 		return repair.New(repair.Options{
 			Damaged: func() []repair.Target { return w.list(w.damaged) },
 			Publish: func(d []repair.Target) { w.published = d },
-			Mend:    w.mend, Run: w.run("mend"), Metrics: simMetrics,
+			Repair:    w.mend, Run: w.run("mend"), Metrics: simMetrics,
 		})
 	})
 	w.spawn("scrubber", func() runtime.Actor {
@@ -104,7 +104,7 @@ func (w *world) mend(ctx context.Context, t repair.Target) error {
 		return ctx.Err()
 	case w.alone[t]:
 		w.counts["alone"]++
-		return repair.ErrAlone
+		return repair.ErrNoOtherReplica
 	case !w.calm && w.sim.Rand().IntN(3) == 0:
 		w.counts["failed"]++
 		return errors.New("injected")

@@ -69,12 +69,12 @@ type Options struct {
 	Work runtime.Work
 }
 
-// RoomChanged tells that the disk has got full, or has room again.
-type RoomChanged struct{}
+// DiskSpaceChanged tells that the disk has got full, or has room again.
+type DiskSpaceChanged struct{}
 
 type (
 	roleChanged struct{ id uint64 }
-	sealedNews  struct{ id uint64 }
+	partitionSealed  struct{ id uint64 }
 	controlDone struct {
 		shard, partition uint64
 		what             control
@@ -185,13 +185,13 @@ func (m *Manager) Receive(ctx *runtime.Context, msg any) {
 		}
 	case roleChanged:
 		m.roleChanged(x.id)
-	case sealedNews:
+	case partitionSealed:
 		if s := m.shards[x.id]; s != nil {
 			m.reconcile(s)
 		}
 	case *controlDone:
 		m.controlDone(ctx, x)
-	case RoomChanged:
+	case DiskSpaceChanged:
 		for _, id := range slices.Sorted(maps.Keys(m.shards)) {
 			m.shards[id].queue.Send(&commit.StorageState{Full: m.opts.Full(id)})
 		}
@@ -297,7 +297,7 @@ func (m *Manager) ensureShard(s *metafsm.Shard) *shard {
 	}
 	sh.queue = ref
 	sink.queue, sink.opened = ref, m.opened
-	sink.sealed = func() { self.Send(sealedNews{id}) }
+	sink.sealed = func() { self.Send(partitionSealed{id}) }
 	m.shards[s.ID] = sh
 	m.opts.OnQueue(s.ID, ref, sh.role)
 	for p := range s.Partitions() {

@@ -41,12 +41,12 @@ type Options struct {
 	Go func(pass func())
 }
 
-// leastSilence is how long a producer is remembered in any case. Clients repeat a batch
+// minProducerIdle is how long a producer is remembered in any case. Clients repeat a batch
 // for two minutes unless they are told otherwise.
-const leastSilence = 15 * time.Minute
+const minProducerIdle = 15 * time.Minute
 
-// settling is the time between two looks whether the time of day is known.
-const settling = time.Second
+// clockPollInterval is the time between two looks whether the time of day is known.
+const clockPollInterval = time.Second
 
 type (
 	tick         struct{}
@@ -106,7 +106,7 @@ func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case tick:
 		if !a.opts.Settled() {
-			a.timer.Reset(settling)
+			a.timer.Reset(clockPollInterval)
 			return
 		}
 		now, self := ctx.Now().UnixMilli(), ctx.Self()
@@ -142,13 +142,13 @@ func (a *Actor) pass(nowMs int64) {
 			if a.ctx.Err() != nil {
 				return
 			}
-			a.tend(t, &t.Partitions[i], nowMs)
+			a.enforce(t, &t.Partitions[i], nowMs)
 		}
 	}
 }
 
-// tend proposes what may go of a partition, if this node leads it.
-func (a *Actor) tend(t *metafsm.Topic, p *metafsm.Partition, nowMs int64) {
+// enforce proposes what may go of a partition, if this node leads it.
+func (a *Actor) enforce(t *metafsm.Topic, p *metafsm.Partition, nowMs int64) {
 	h := a.opts.Table.Get(p.ID)
 	if h == nil || !h.Role.Load().Ready {
 		return
@@ -177,7 +177,7 @@ func (a *Actor) tend(t *metafsm.Topic, p *metafsm.Partition, nowMs int64) {
 // that were silent for long (R5). A shard without any gets no entry.
 func (a *Actor) expire(now time.Time) {
 	before := now.Add(-a.opts.ProducerExpiration).UnixMilli()
-	latest := max(before, now.Add(-leastSilence).UnixMilli())
+	latest := max(before, now.Add(-minProducerIdle).UnixMilli())
 	asked := make(map[uint64]bool)
 	for t := range a.opts.Image().Topics() {
 		for i := range t.Partitions {

@@ -92,7 +92,7 @@ func (c *Cleaner) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case tick:
 		if !c.opts.Settled() {
-			c.timer.Reset(settling)
+			c.timer.Reset(clockPollInterval)
 			return
 		}
 		now, self, mayAsk := ctx.Now().UnixMilli(), ctx.Self(), !c.asked && c.opts.Checkpoint != nil

@@ -26,7 +26,7 @@ func TestReplacedLogIsNotRepaired(t *testing.T) {
 	peer := Peer{Name: "peer", Records: func(_ context.Context, _, to int64) (partlog.Chunk, error) {
 		return partlog.Chunk{Next: to}, nil
 	}}
-	_, err = mendFrom(t.Context(), l, found.Bad, []Peer{peer}, nil)
+	_, err = repairFrom(t.Context(), l, found.Bad, []Peer{peer}, nil)
 	require.ErrorIs(t, err, partlog.ErrChanged)
 	require.Nil(t, l.Damage())
 }

@@ -8,8 +8,8 @@ import (
 	"chronik/wal/partlog"
 )
 
-// ErrAlone is returned for a partition that no other node has a replica of.
-var ErrAlone = errors.New("no other replica has the partition: what is damaged stays offline, restore it from a backup or delete the topic")
+// ErrNoOtherReplica is returned for a partition that no other node has a replica of.
+var ErrNoOtherReplica = errors.New("no other replica has the partition: what is damaged stays offline, restore it from a backup or delete the topic")
 
 // Peer is another replica.
 type Peer struct {
@@ -22,11 +22,11 @@ type Peer struct {
 // that goes on.
 const rounds = 4
 
-// Mend verifies a partition and replaces what is corrupt with data from peers, until nothing is
+// Repair verifies a partition and replaces what is corrupt with data from peers, until nothing is
 // found. It returns the bytes that were copied. Peers are tried in order. If compaction prevents
 // joining their data with the local log (R24), the whole log is rebuilt from one of them. pace
 // throttles writing. It blocks. Any goroutine, one for each partition.
-func Mend(ctx context.Context, l *partlog.Log, peers []Peer, pace func(ctx context.Context, bytes int) error) (int64, error) {
+func Repair(ctx context.Context, l *partlog.Log, peers []Peer, pace func(ctx context.Context, bytes int) error) (int64, error) {
 	var bytes int64
 	for range rounds {
 		known := l.Damage()
@@ -41,9 +41,9 @@ func Mend(ctx context.Context, l *partlog.Log, peers []Peer, pace func(ctx conte
 		case found.Damage == nil:
 			continue
 		case len(peers) == 0:
-			return bytes, ErrAlone
+			return bytes, ErrNoOtherReplica
 		}
-		n, err := mendFrom(ctx, l, found.Bad, peers, pace)
+		n, err := repairFrom(ctx, l, found.Bad, peers, pace)
 		bytes += n
 		if err != nil && !errors.Is(err, partlog.ErrChanged) {
 			return bytes, err
@@ -52,7 +52,7 @@ func Mend(ctx context.Context, l *partlog.Log, peers []Peer, pace func(ctx conte
 	return bytes, partlog.ErrChanged
 }
 
-func mendFrom(ctx context.Context, l *partlog.Log, bad []partlog.Range, peers []Peer, pace func(ctx context.Context, bytes int) error) (bytes int64, err error) {
+func repairFrom(ctx context.Context, l *partlog.Log, bad []partlog.Range, peers []Peer, pace func(ctx context.Context, bytes int) error) (bytes int64, err error) {
 	with := func(repair func(context.Context, []partlog.Range, partlog.Source, func(context.Context, int) error) (int64, error), bad []partlog.Range) error {
 		return tryPeers(ctx, peers, func(p Peer) error {
 			if l.Damage() == nil { // a snapshot has replaced the log; a rebuild would take it offline again

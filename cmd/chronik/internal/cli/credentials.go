@@ -149,7 +149,7 @@ func (f *AccessFlags) refusal(err error) string {
 	case c.LogsIn() && errors.Is(err, io.EOF):
 		return "it closed the connection during authentication; check the user, password and --sasl-mechanism, and whether it requires --tls"
 	case errors.As(err, &hungUp):
-		return "it closed the connection immediately; it may require --tls or --sasl-user"
+		return "it closed the connection immediately; it may require TLS (see --tls) or authentication (see --sasl-user)"
 	}
 	return ""
 }

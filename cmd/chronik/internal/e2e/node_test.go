@@ -41,7 +41,18 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" {
 		root.Main()
 	}
-	os.Exit(m.Run())
+	// A command without an address must not use the developer's selected profile.
+	home, err := os.MkdirTemp("", "chronik-home")
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(home)
+	variable := "XDG_CONFIG_HOME"
+	if runtime.GOOS == "darwin" {
+		variable = "HOME"
+	}
+	os.Setenv(variable, home)
+	m.Run()
 }
 
 // command returns the program with arguments, without CHRONIK_ variables other than those

@@ -64,7 +64,7 @@ func TestClusterChangesArePursued(t *testing.T) {
 	require.Contains(t, (*requests)[0], `transfer-leader {"shard":5,"node":"n2"`)
 	chronik(t, "", "cluster", "transfer-leader", "five", "2").fails(t, cli.ExitUsage, `shard "five" is not a number`)
 	fakeAdmin(t, "<html>")
-	chronik(t, "", "cluster", "drain", "4").fails(t, cli.ExitFailure, "does not answer like a chronik node")
+	chronik(t, "", "cluster", "drain", "4").fails(t, cli.ExitFailure, "is not the admin API of a Chronik node")
 }
 
 // Goal: the status is a table with the problems on top. Method: a description

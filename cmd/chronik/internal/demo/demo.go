@@ -4,13 +4,16 @@ package demo
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,8 +21,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"chronik/actors/broker"
 	"chronik/cmd/chronik/internal/cli"
 	"chronik/internal/process"
+	"chronik/protocol/adminapi"
 	"chronik/protocol/text"
 )
 
@@ -64,6 +69,7 @@ type demo struct {
 
 type demoNode struct {
 	*process.Node
+	dir   string
 	flags []string
 	ports map[string]string // addresses by the flags' first words
 }
@@ -106,14 +112,72 @@ func (d *demo) start(ctx, running context.Context) error {
 	if err := d.choosePorts(); err != nil {
 		return err
 	}
-	for _, n := range d.nodes {
+	// The cluster assigns IDs in the order of joining, so new nodes start one at a time. Existing
+	// nodes start together, because they need a quorum.
+	grown := false
+	for i, n := range d.nodes {
+		_, err := os.Stat(filepath.Join(n.dir, broker.IdentityFile))
+		isNew := errors.Is(err, os.ErrNotExist)
+		if isNew {
+			grown = true
+			if err := awaitReady(ctx, d.nodes[:i]); err != nil {
+				return err
+			}
+		}
 		if err := d.launch(running, n); err != nil {
 			return err
 		}
 	}
-	for i, n := range d.nodes {
+	if err := awaitReady(ctx, d.nodes); err != nil || !grown {
+		return err
+	}
+	return d.awaitReplication(ctx)
+}
+
+func awaitReady(ctx context.Context, nodes []*demoNode) error {
+	for i, n := range nodes {
 		if err := n.AwaitReady(ctx); err != nil {
-			return fmt.Errorf("node %d: %w", i+1, err)
+			return fmt.Errorf("node%d: %w", i+1, err)
+		}
+	}
+	return nil
+}
+
+// awaitReplication waits until the cluster, which began as one node, survives the loss of any node.
+func (d *demo) awaitReplication(ctx context.Context) error {
+	for {
+		err := d.checkReplication(ctx)
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("the cluster did not replicate to all nodes: %w", err)
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+}
+
+// checkReplication returns an error unless all nodes vote in the metadata and coordination shards.
+// It bypasses the user's client settings, which are meant for another cluster.
+func (d *demo) checkReplication(ctx context.Context) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+d.nodes[0].ports["admin"]+"/api/v1/cluster", nil)
+	if err != nil {
+		return err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	var c adminapi.Cluster
+	if err := json.NewDecoder(resp.Body).Decode(&c); err != nil || len(c.Shards) == 0 {
+		return fmt.Errorf("node1 reported no shards (%s)", resp.Status)
+	}
+	for _, s := range c.Shards {
+		voters := slices.DeleteFunc(s.Replicas, func(r adminapi.Replica) bool { return r.Role != "voter" })
+		if s.Kind != "data" && len(voters) < demoNodes {
+			return fmt.Errorf("shard %d has %d of %d voters", s.ID, len(voters), demoNodes)
 		}
 	}
 	return nil
@@ -157,9 +221,10 @@ func isFree(addr string) bool {
 func (d *demo) setFlags() {
 	for i, n := range d.nodes {
 		name := "node" + strconv.Itoa(i+1)
-		n.flags = []string{
-			"--data-dir", filepath.Join(d.dir, name), "--name", name, "--memory", "512MiB",
-			"--join", d.nodes[0].ports["gossip"], "--expect", strconv.Itoa(demoNodes),
+		n.dir = filepath.Join(d.dir, name)
+		n.flags = []string{"--data-dir", n.dir, "--name", name, "--memory", "512MiB", "--join", d.nodes[0].ports["gossip"]}
+		if i == 0 {
+			n.flags = append(n.flags, "--expect", "1")
 		}
 		for name, addr := range n.ports {
 			n.flags = append(n.flags, "--"+name+"-addr", addr)

@@ -27,6 +27,8 @@ func (s *settings) check(cmd *cobra.Command, from *origins, loadErr error) error
 		text.Fprintf(out, "! %s is not known and has no effect", name)
 		if meant := from.meant[name]; meant != "" {
 			text.Fprintf(out, ", did you mean %s?", meant)
+		} else if hint := from.hints[name]; hint != "" {
+			text.Fprintf(out, ": %s", hint)
 		}
 		fmt.Fprintln(out)
 	}

@@ -25,7 +25,8 @@ type origins struct {
 	// unknown are CHRONIK_ variables that are no settings. An environment may hold some of
 	// other origin, so they are no error.
 	unknown []string
-	meant   map[string]string // what some of them may be meant for
+	meant   map[string]string // the nearest known variable, for some of them
+	hints   map[string]string // for those that are named after a Kafka setting
 }
 
 // given is a setting's text, and where it stands.
@@ -35,8 +36,8 @@ type given struct{ value, source string }
 // (NAME=VALUE) and the file that --config or CHRONIK_CONFIG names, in this order. The error
 // tells of every value that cannot be.
 func load(flags *pflag.FlagSet, environ []string) (*origins, error) {
-	o := &origins{from: make(map[string]string), meant: make(map[string]string)}
-	variables := o.variables(flags, environ)
+	o := &origins{from: make(map[string]string), meant: make(map[string]string), hints: make(map[string]string)}
+	variables, variablesErr := o.variables(flags, environ)
 	config := flags.Lookup("config")
 	if v, ok := variables["config"]; ok && !config.Changed {
 		if err := config.Value.Set(v.value); err != nil {
@@ -44,7 +45,7 @@ func load(flags *pflag.FlagSet, environ []string) (*origins, error) {
 		}
 	}
 	file, err := loadFile(flags, config.Value.String())
-	errs := []error{err}
+	errs := []error{variablesErr, err}
 	flags.VisitAll(func(f *pflag.Flag) {
 		if f.Changed {
 			o.from[f.Name] = "--" + f.Name
@@ -70,25 +71,33 @@ func load(flags *pflag.FlagSet, environ []string) (*origins, error) {
 
 // variables returns the settings in environ by flag. An empty one is none: that is how
 // compose files pass what is not set.
-func (o *origins) variables(flags *pflag.FlagSet, environ []string) map[string]given {
+func (o *origins) variables(flags *pflag.FlagSet, environ []string) (map[string]given, error) {
 	out := make(map[string]given)
+	var errs []error
 	for _, variable := range environ {
 		name, value, _ := strings.Cut(variable, "=")
 		if !strings.HasPrefix(name, cli.EnvPrefix) || slices.Contains(clientVariables, name) {
 			continue
 		}
 		key := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, cli.EnvPrefix)), "_", "-")
-		switch {
-		case !isSetting(flags, key):
-			o.unknown = append(o.unknown, name)
-			if near := nearestSetting(flags, key); near != "" {
-				o.meant[name] = variableOf(near)
+		set := strings.TrimSpace(value) != ""
+		if isSetting(flags, key) {
+			if set {
+				out[key] = given{value, name}
 			}
-		case strings.TrimSpace(value) != "":
-			out[key] = given{value, name}
+			continue
+		}
+		hint, settable := kafkaHint(key, variableOf)
+		if settable && set {
+			errs = append(errs, fmt.Errorf("%s is a Kafka setting: %s", name, hint))
+			continue
+		}
+		o.unknown, o.hints[name] = append(o.unknown, name), hint
+		if near := nearestSetting(flags, key); near != "" && hint == "" {
+			o.meant[name] = variableOf(near)
 		}
 	}
-	return out
+	return out, errors.Join(errs...)
 }
 
 // variableOf returns the name of a flag's variable.
@@ -138,7 +147,9 @@ func loadFile(flags *pflag.FlagSet, path string) (map[string]given, error) {
 		switch {
 		case key == "config" || !isSetting(flags, key):
 			err := fmt.Errorf("config file %s: line %d: unknown key %q", path, node.Line, key)
-			if near := nearestSetting(flags, key); near != "" {
+			if hint, _ := kafkaHint(key, func(name string) string { return name }); hint != "" {
+				err = fmt.Errorf("%s is a Kafka setting: %s", source, hint)
+			} else if near := nearestSetting(flags, key); near != "" {
 				err = fmt.Errorf("%w, did you mean %q?", err, near)
 			}
 			errs = append(errs, err)
@@ -166,7 +177,7 @@ func oneDocument(raw []byte) (map[string]yaml.Node, error) {
 	switch err := d.Decode(&nodes); {
 	case err == nil, errors.Is(err, io.EOF):
 	case isOtherType(err): // its own message quotes the file, which may be one of passwords
-		return nil, errors.New("it does not consist of settings like 'data-dir: /var/lib/chronik'")
+		return nil, errors.New("it does not consist of settings like 'data-dir: /var/lib/chronik'; the file must be YAML, not Kafka's server.properties format")
 	default:
 		return nil, err
 	}

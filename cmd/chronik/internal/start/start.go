@@ -91,6 +91,8 @@ func Command(process chaos.Process) *cobra.Command {
 				line := cfg.Logger.Warn().Str("variable", name)
 				if meant := from.meant[name]; meant != "" {
 					line = line.Str("did_you_mean", meant)
+				} else if hint := from.hints[name]; hint != "" {
+					line = line.Str("hint", hint)
 				}
 				line.Msg("variable is not known and has no effect")
 			}
@@ -100,6 +102,7 @@ func Command(process chaos.Process) *cobra.Command {
 		},
 	}
 	s.add(cmd.Flags())
+	cmd.SetFlagErrorFunc(flagError)
 	cmd.Flags().BoolVar(&check, "check", false, "start nothing: print all settings, where each comes from, and what is wrong")
 	return cmd
 }

@@ -27,14 +27,6 @@ type settings struct {
 	failureMarker string
 }
 
-// rows returns all settings, bound to the fields of s.
-func (s *settings) rows() (all []setting) {
-	for _, subject := range s.subjects() {
-		all = append(all, subject.settings...)
-	}
-	return all
-}
-
 // defaults returns the default of each setting that has a constant one, by name.
 func defaults() map[string]reflect.Value {
 	var s settings
@@ -61,14 +53,12 @@ func (s *settings) add(f *pflag.FlagSet) {
 	f.SortFlags = false
 	f.String("config", "", "YAML `file` with settings, whose keys are the names of the flags")
 	defs := defaults()
-	for _, subject := range s.subjects() {
-		for _, row := range subject.settings {
-			if def, ok := defs[row.name]; ok {
-				row.value().Set(def)
-			}
-			row.define(f)
-			cli.FlagGroup(f, subject.title, row.name)
+	for _, row := range s.rows() {
+		if def, ok := defs[row.name]; ok {
+			row.value().Set(def)
 		}
+		row.define(f)
+		cli.FlagGroup(f, row.subject, row.name)
 	}
 }
 

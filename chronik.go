@@ -1,14 +1,15 @@
-// Package chronik runs an event broker inside a Go program. Any Kafka client can use it.
+// Package chronik embeds a Kafka-compatible broker in a Go program. Any Kafka client can connect to
+// it.
 //
 //	node, err := chronik.Start(ctx, chronik.Dir("data"))
 //	if err != nil { … }
 //	defer node.Close()
 //	client, err := kgo.NewClient(kgo.SeedBrokers(node.Addr()))
 //
-// What the node has acknowledged lies on the disk. It is there again when the next node is started
-// with the same directory, by this package or by the command "chronik start".
+// Every acknowledged record is on disk. It is available again when a node starts on the same
+// directory, whether through this package or through "chronik start".
 //
-// Tests get a node of their own with [StartTest], or a cluster with [StartTestCluster].
+// In tests, [StartTest] starts a node and [StartTestCluster] a three-node cluster.
 package chronik
 
 import (
@@ -40,7 +41,7 @@ type Node struct {
 	close  func() error
 }
 
-// Option is a setting of a node.
+// Option configures a node.
 type Option func(*settings)
 
 type settings struct {
@@ -48,32 +49,34 @@ type settings struct {
 	logger *slog.Logger
 }
 
-// Dir names the directory that holds the node's data, "chronik-data" without this option.
-// It is made if it does not exist. Only one node at a time can use it.
+// Dir sets the node's data directory, which is created if necessary. The default is "chronik-data".
+// Only one node at a time can use a directory.
 func Dir(path string) Option {
 	return func(s *settings) { s.config.DataDir = path }
 }
 
-// Addr is the HOST:PORT where Kafka clients connect, by default a free port of 127.0.0.1.
+// Addr sets the HOST:PORT on which the node listens for Kafka clients. The default is a free port
+// on 127.0.0.1.
 func Addr(addr string) Option {
 	return func(s *settings) { s.config.KafkaAddr = addr }
 }
 
-// Logger receives the node's log, [slog.Default] without this option. The lines of the Raft
-// library are those of all nodes in the process: the node that was started last gets them.
+// Logger sets the node's logger. The default is [slog.Default]. The Raft library logs per process,
+// so its messages for all nodes go to the node that was started last.
 func Logger(l *slog.Logger) Option {
 	return func(s *settings) { s.logger = l }
 }
 
-// Config changes any other setting. It sees what this package and earlier options have set.
+// Config changes any other setting. The function sees the values set by this package and by earlier
+// options.
 func Config(change func(*broker.Config)) Option {
 	return func(s *settings) { change(&s.config) }
 }
 
-// Start starts a node and returns when it serves clients. ctx bounds the start only.
-// The error is a sentence that says what to mend; after that Start can be called again. But a disk
-// that fails or hangs, or a log that cannot be replayed, may keep the directory locked until the
-// program ends.
+// Start starts a node and returns when it serves clients. ctx bounds only the startup.
+//
+// After an error, fix its cause and call Start again. If the disk failed or hung, or the log could
+// not be replayed, the directory may stay locked until the process exits.
 func Start(ctx context.Context, options ...Option) (*Node, error) {
 	const free = "127.0.0.1:0"
 	s := settings{config: broker.Config{DataDir: "chronik-data", KafkaAddr: free, AdminAddr: free, RaftAddr: free, GossipAddr: free}}
@@ -98,16 +101,16 @@ func Start(ctx context.Context, options ...Option) (*Node, error) {
 // Addr returns the HOST:PORT where Kafka clients connect.
 func (n *Node) Addr() string { return n.broker.Addrs().Kafka }
 
-// AdminAddr returns the HOST:PORT that the commands "chronik cluster" and "chronik doctor" ask,
-// and where /metrics is.
+// AdminAddr returns the HOST:PORT of the admin API, which serves /metrics and the commands "chronik
+// cluster" and "chronik doctor".
 func (n *Node) AdminAddr() string { return n.broker.Addrs().Admin }
 
-// Failed delivers the error after which the node cannot go on, such as that of a broken disk.
-// The program should then end: what has failed is not released before.
+// Failed delivers the error that stops the node from running, such as a disk failure. The program
+// should then exit: the failed resources are not released before that.
 func (n *Node) Failed() <-chan error { return n.broker.Fatal() }
 
-// Close ends the node. Nothing of it is left in the process then, and what it has acknowledged
-// is in its directory. Clients should be closed before.
+// Close shuts the node down and releases its resources. All acknowledged data stays in its
+// directory. Close the clients first.
 func (n *Node) Close() error { return n.close() }
 
 func (n *Node) stop() error {
@@ -115,7 +118,8 @@ func (n *Node) stop() error {
 	return n.broker.Close(context.Background())
 }
 
-// TB is what [StartTest] and [StartTestCluster] need of a *testing.T, *testing.B or *testing.F.
+// TB is the part of *testing.T, *testing.B and *testing.F that [StartTest] and [StartTestCluster]
+// use.
 type TB interface {
 	Helper()
 	TempDir() string
@@ -124,12 +128,12 @@ type TB interface {
 	Fatal(args ...any)
 }
 
-// testPatience is how long a node may take in a test, on a machine that has much else to do.
+// testTimeout bounds the start and the shutdown of a test node, allowing for a busy machine.
 const testPatience = time.Minute
 
-// StartTest starts a node for a test: on free ports, with its data in a directory of the test's
-// own. When the test ends, so does the node, and the directory goes. What the node warns of is in
-// the test's log. Consumer groups do not wait for more members, and memory is used sparingly.
+// StartTest starts a node on free ports with a temporary data directory. Test cleanup closes the
+// node and removes the directory. Warnings and errors go to the test's log. The node has the
+// minimum memory budget and no initial rebalance delay.
 func StartTest(t TB, options ...Option) *Node {
 	t.Helper()
 	nodes, err := startAll([][]Option{testOptions(t, options)})
@@ -144,8 +148,8 @@ func StartTest(t TB, options ...Option) *Node {
 // replicas, and any one node may be closed.
 func StartTestCluster(t TB, options ...Option) []*Node {
 	t.Helper()
-	// The nodes must know where to meet before one of them listens there. Somebody else may take
-	// that port first: then they meet elsewhere. The key keeps strangers apart meanwhile.
+	// The nodes need a join address before the first one listens on it. If another process takes
+	// that port first, retry with a new one. The gossip key keeps unrelated nodes out.
 	keys := filepath.Join(t.TempDir(), "gossip-keys")
 	secret := sha256.Sum256([]byte(rand.Text()))
 	if err := os.WriteFile(keys, []byte(base64.StdEncoding.EncodeToString(secret[:])), 0o600); err != nil {
@@ -177,9 +181,9 @@ func StartTestCluster(t TB, options ...Option) []*Node {
 	}
 }
 
-// testOptions puts those of a test behind what suits most tests.
+// testOptions returns the defaults for tests, followed by options.
 func testOptions(t TB, options []Option) []Option {
-	dir := t.TempDir() // before what closes the node: it must go after that
+	dir := t.TempDir() // first, so that its cleanup runs after the node is closed
 	log := slog.New(slog.NewTextHandler(testLog{t}, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	return append([]Option{Dir(dir), Logger(log), Config(func(c *broker.Config) {
 		c.DataShardsPerNode, c.MemoryBytes = 1, broker.MinMemoryBytes
@@ -188,7 +192,8 @@ func testOptions(t TB, options []Option) []Option {
 	})}, options...)
 }
 
-// startAll starts nodes that may need each other. If one fails, none is left.
+// startAll starts nodes concurrently, because they may wait for each other. If one fails, it closes
+// all.
 func startAll(each [][]Option) ([]*Node, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), testPatience)
 	defer cancel()
@@ -217,7 +222,7 @@ func closeAfter(t TB, nodes []*Node) {
 	})
 }
 
-// closeAll closes nodes one after the other, as their clients and leaders go to those that are left.
+// closeAll closes nodes one at a time, so that clients and leaders can move to the remaining ones.
 func closeAll(nodes []*Node) error {
 	var errs []error
 	for _, n := range nodes {
@@ -228,7 +233,7 @@ func closeAll(nodes []*Node) error {
 	return errors.Join(errs...)
 }
 
-// freeAddr returns an address that nobody listens on at the moment.
+// freeAddr returns a loopback address that is currently unused.
 func freeAddr() (string, error) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -245,8 +250,8 @@ func (l testLog) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// relay hands the node's log lines to slog until the node has ended: what still comes then would
-// reach a test that is over, or a file that is closed.
+// relay forwards the node's log to slog until the node is closed. Later lines could reach a
+// finished test or a closed file.
 type relay struct {
 	to *slog.Logger
 
@@ -260,7 +265,7 @@ func (r *relay) end() {
 	r.ended = true
 }
 
-// levels are those of zerolog, lowest first, as slog has them.
+// levels maps zerolog's levels to slog's, lowest first.
 var levels = [...]struct {
 	ours zerolog.Level
 	slog slog.Level
@@ -272,7 +277,7 @@ var levels = [...]struct {
 	{zerolog.ErrorLevel, slog.LevelError},
 }
 
-// level is the lowest one that anybody wants to read.
+// level returns the lowest level that the logger has enabled.
 func (r *relay) level() zerolog.Level {
 	for _, l := range levels {
 		if r.to.Enabled(context.Background(), l.slog) {

@@ -30,7 +30,7 @@ type AdminAccess struct {
 func (a *AdminAccess) validate() error {
 	switch {
 	case (a.Cert == "") != (a.Key == ""):
-		return errors.New("admin-tls-cert and admin-tls-key belong together")
+		return errors.New("admin-tls-cert and admin-tls-key must be set together")
 	case a.ClientCA != "" && (a.Cert == "" || !a.Login):
 		return errors.New("admin-tls-client-ca has no effect without admin-tls-cert and admin-login")
 	case a.ClientCRL != "" && a.ClientCA == "":

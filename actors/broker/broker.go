@@ -30,13 +30,13 @@ import (
 // (EX_IOERR of sysexits.h).
 const ExitStorage = 74
 
-// Addrs are the addresses that a node really listens on.
+// Addrs are the addresses that a node is bound to.
 type Addrs struct {
-	Kafka, Admin, Raft, Gossip string // Kafka is that of the first listener
+	Kafka, Admin, Raft, Gossip string // Kafka is the address of the first listener
 	Listeners                  []Listener
 }
 
-// Broker is a running node: package node, with a process's ports.
+// Broker is a running node, connected to the process's network, disk and clock.
 type Broker struct {
 	cfg      Config
 	log      zerolog.Logger
@@ -49,12 +49,12 @@ type Broker struct {
 	servers servers
 	certs   certificates
 	policy  policyState
-	audit   *audit.Log      // nil without
+	audit   *audit.Log      // nil if the audit log is off
 	tokens  *oauth.Verifier // nil without OAuth
 	chaos   seams
 	memory  doctor.Memory // see memoryFacts
 
-	giveUp context.CancelCauseFunc // ends a start
+	giveUp context.CancelCauseFunc // aborts the startup
 	fatal  chan error
 }
 
@@ -70,9 +70,9 @@ type servers struct {
 	advertise []metafsm.Listener
 }
 
-// Start starts a node and returns when it serves Kafka clients. ctx bounds the
-// start only. The error is a sentence for the operator; errors.Is finds
-// [ErrDataDirInUse] in it, errors.As a *[FormatError] or a *[StorageError].
+// Start starts a node and returns when it serves Kafka clients. ctx bounds only the startup. The
+// error is written for operators and may wrap [ErrDataDirInUse], a *[FormatError] or a
+// *[StorageError].
 func Start(ctx context.Context, cfg Config) (*Broker, error) {
 	cfg.EnsureDefaults()
 	if err := cfg.Validate(); err != nil {
@@ -106,11 +106,11 @@ func startOnce(ctx context.Context, cfg Config) (*Broker, error) {
 	return b, nil
 }
 
-// haltGrace is how long a start has to give up after Raft has halted. It needs a moment, unless
-// it waits for Raft itself.
+// haltGrace is how long startup gets to return after Raft has halted. It returns quickly unless it
+// is waiting for Raft itself.
 const haltGrace = 2 * time.Second
 
-// startUnlessHalted returns even if a failure halts Raft in the middle of a call of the start.
+// startUnlessHalted runs start, and returns even if a failure halts Raft while start is calling it.
 func (b *Broker) startUnlessHalted(ctx context.Context) error {
 	started := make(chan error, 1)
 	go func() { started <- b.start(ctx) }()
@@ -127,8 +127,8 @@ func (b *Broker) startUnlessHalted(ctx context.Context) error {
 	}
 }
 
-// startError returns what made a start fail: what the node was ended for comes
-// before what that broke elsewhere.
+// startError returns the root cause of a failed startup. A fatal error takes precedence over the
+// errors that it caused.
 func (b *Broker) startError(err error) error {
 	failed := false
 	select {
@@ -149,8 +149,9 @@ func (b *Broker) start(ctx context.Context) (err error) {
 	if err := b.openTokens(); err != nil {
 		return err
 	}
-	if err := b.listen(); err != nil { // before a new data directory is made
-		// Often the process that has the ports runs on the same one, and that is what people have to know.
+	if err := b.listen(); err != nil { // before a new data directory is created
+		// The process that has the ports often uses the same directory, which is the more useful
+		// error.
 		return cmp.Or(datadir.InUse(b.cfg.FS, b.cfg.DataDir), err)
 	}
 	b.node.Listeners = b.servers.advertise
@@ -172,7 +173,7 @@ func (b *Broker) start(ctx context.Context) (err error) {
 	if err := b.startNetwork(ctx); err != nil {
 		return err
 	}
-	b.watchCerts(b.node.Living) // from now on: new ones may be what the node waits for
+	b.watchCerts(b.node.Living) // early, because startup may be waiting for new certificates
 	b.servers.wg.Go(b.followReload)
 	if err := b.startChaos(); err != nil {
 		return err
@@ -192,16 +193,15 @@ func (b *Broker) start(ctx context.Context) (err error) {
 	return nil
 }
 
-// ended tells the owner of the broker, or its start, that the node cannot go on.
+// ended reports a fatal error to the broker's owner and aborts a startup in progress.
 func (b *Broker) ended(err error) {
 	b.fatal <- err
 	b.giveUp(err)
 }
 
-// Fatal delivers the error after which the node cannot go on: [ErrRemoved],
-// [ErrSuperseded], [ErrNameTaken], [ErrActorGaveUp], one of which [IsNewer] is true,
-// or a failure of its storage. Of the last the process must exit with [ExitStorage]
-// soon; Close may not finish.
+// Fatal delivers the error that stops the node from running: [ErrRemoved], [ErrSuperseded],
+// [ErrNameTaken], [ErrActorGaveUp], an error for which [IsNewer] is true, or a storage failure.
+// After a storage failure, Close may not return and the process must soon exit with [ExitStorage].
 func (b *Broker) Fatal() <-chan error { return b.fatal }
 
 // Addrs returns the addresses that the node listens on.
@@ -213,7 +213,8 @@ func (b *Broker) ClusterID() string { return b.node.ClusterID() }
 // NodeID returns the node's broker id.
 func (b *Broker) NodeID() int32 { return b.node.ID() }
 
-// Close stops the node in order, see [node.Node.Stop], within Config.ShutdownTimeout.
+// Close shuts the node down gracefully within Config.ShutdownTimeout. See [node.Node.Stop] for the
+// steps.
 func (b *Broker) Close(ctx context.Context) error {
 	begin := time.Now()
 	b.storage.pace.hurry.Store(true)
@@ -233,13 +234,13 @@ func (b *Broker) Close(ctx context.Context) error {
 	return err
 }
 
-// abandon releases what a failed start had taken.
+// abandon releases the resources of a failed startup.
 func (b *Broker) abandon() {
 	b.tokens.Close()
 	b.node.Cease()
 	ctx, cancel := context.WithTimeout(context.Background(), b.cfg.ShutdownTimeout)
 	defer cancel()
-	if b.servers.admin != nil { // before its listener, which it would miss
+	if b.servers.admin != nil { // before its listener is closed
 		b.servers.admin.Close(ctx) //nolint:errcheck // the start's error is reported
 	}
 	b.closePorts()

@@ -30,10 +30,10 @@ func openCertificates(cfg *Config) (c certificates, err error) {
 	return c, errors.Join(errs[:]...)
 }
 
-// shown is the TLS files of one server, with their names in messages and metrics.
+// serverTLS is the TLS files of one server, with their names in messages and metrics.
 type shown struct {
 	*certs.Store
-	to        string // who connects to the server
+	to        string // the server's clients
 	subsystem string // of its metric
 	prefix    string // of its flags
 	caFlag    string
@@ -113,8 +113,8 @@ func (b *Broker) certFlaw(store *certs.Store, leaf *x509.Certificate) string {
 	return ""
 }
 
-// ReloadFiles reads the files of keys and certificates again, so that they can be exchanged
-// without a restart. What cannot be used leaves the old ones in force.
+// ReloadFiles reloads the key and certificate files, so that they can be replaced without a
+// restart. If a file is unusable, its previous contents stay in use.
 func (b *Broker) ReloadFiles() error {
 	var errs []error
 	if b.cfg.GossipKeys != "" {
@@ -130,7 +130,7 @@ func (b *Broker) ReloadFiles() error {
 	return errors.Join(errs...)
 }
 
-// followReload does what Config.Reload asks for until the node stops.
+// followReload reloads the files at each signal on Config.Reload until the node stops.
 func (b *Broker) followReload() {
 	for {
 		select {
@@ -138,9 +138,9 @@ func (b *Broker) followReload() {
 			return
 		case s := <-b.cfg.Reload:
 			if b.cfg.GossipKeys == "" && len(b.certs.all()) == 0 {
-				b.log.Info().Stringer("signal", s).Msg("there are no files of keys or certificates to read again")
+				b.log.Info().Stringer("signal", s).Msg("no key or certificate files to reload")
 			} else if err := b.ReloadFiles(); err != nil {
-				b.log.Error().Err(err).Stringer("signal", s).Msg("not all files of keys and certificates could be read again")
+				b.log.Error().Err(err).Stringer("signal", s).Msg("cannot reload all key and certificate files")
 			}
 		}
 	}

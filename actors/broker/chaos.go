@@ -13,8 +13,8 @@ import (
 	"chronik/wal/vfs"
 )
 
-// seams are where a node can be broken on purpose. Without Config.Chaos all of
-// them are nil, and nothing is in the way of anything.
+// seams are the node's fault injection points. Without Config.Chaos they are all nil and cost
+// nothing.
 type seams struct {
 	links *link.Faults
 	disk  *vfs.Fault
@@ -23,12 +23,12 @@ type seams struct {
 	agent atomic.Pointer[chaos.Client]
 }
 
-// openSeams puts the seams in place, before the first file is opened.
+// openSeams installs the injection points. It must run before the first file is opened.
 func (b *Broker) openSeams() {
 	if !b.cfg.Chaos {
 		return
 	}
-	b.log.Warn().Msg("chaos: this node lets itself be broken by whoever reaches its admin address")
+	b.log.Warn().Msg("chaos: fault injection is enabled on the admin API")
 	b.chaos.links, b.chaos.conns, b.chaos.clock = link.NewFaults(0), new(conn.Faults), chaos.NewClock()
 	b.chaos.disk = vfs.NewFault(b.cfg.FS)
 	b.cfg.FS = b.chaos.disk
@@ -50,8 +50,8 @@ func (b *Broker) startChaos() error {
 	return nil
 }
 
-// errAgentStarting is answered while a start has not got to the agent.
-var errAgentStarting = errors.New("the node is starting: it cannot be broken yet")
+// errAgentStarting is returned until startup has started the agent.
+var errAgentStarting = errors.New("the node is starting: fault injection is not available yet")
 
 // chaosAgent returns the node's agent for the admin API.
 func (b *Broker) chaosAgent() (admin.Chaos, error) {
@@ -64,8 +64,8 @@ func (b *Broker) chaosAgent() (admin.Chaos, error) {
 	return nil, errAgentStarting
 }
 
-// peerName returns the node name of a broker id in digits or of a node name,
-// empty if there is no such other node.
+// peerName resolves a broker ID or node name to the name of another node, or to "" if there is
+// none.
 func (b *Broker) peerName(peer string) string {
 	name := ""
 	if id, err := strconv.ParseInt(peer, 10, 32); err == nil {

@@ -15,16 +15,16 @@ import (
 	"chronik/actors/serve/sasl/oauth"
 )
 
-// Protocols of listeners, by Kafka's names.
+// Listener protocols, by Kafka's names.
 const (
 	ProtocolPlain = "PLAINTEXT"
 	ProtocolTLS   = "SSL"
-	// The same with a login.
+	// With SASL authentication.
 	ProtocolLogin    = "SASL_PLAINTEXT"
 	ProtocolTLSLogin = "SASL_SSL"
 )
 
-// protocols are all that a listener can speak.
+// protocols lists all listener protocols.
 var protocols = []string{ProtocolPlain, ProtocolTLS, ProtocolLogin, ProtocolTLSLogin}
 
 // KafkaTLS holds the PEM files of the listeners with the protocols SSL and SASL_SSL. They are
@@ -42,14 +42,14 @@ type KafkaTLS struct {
 	ClientCRL string
 }
 
-// ProtocolsOf gives listeners their protocols from Kafka's setting
-// listener.security.protocol.map: NAME:PROTOCOL, several separated by commas.
+// ProtocolsOf sets the protocols of listeners from NAME:PROTOCOL pairs, as in Kafka's
+// listener.security.protocol.map.
 func ProtocolsOf(listeners []Listener, pairs []string) error {
 	for _, pair := range pairs {
 		name, protocol, _ := strings.Cut(pair, ":")
 		i := slices.IndexFunc(listeners, func(l Listener) bool { return l.Name == name })
 		if i < 0 {
-			return fmt.Errorf("listener-protocols name %q, which listeners do not", name)
+			return fmt.Errorf("listener-protocols: %q is not defined in listeners", name)
 		}
 		listeners[i].Protocol = strings.ToUpper(protocol)
 	}
@@ -87,9 +87,9 @@ func (c *Config) validateTLS() error {
 	f := &c.KafkaTLS
 	switch {
 	case encrypted && (f.Cert == "" || f.Key == ""):
-		return errors.New("a listener that encrypts needs kafka-tls-cert and kafka-tls-key")
+		return errors.New("an SSL or SASL_SSL listener needs kafka-tls-cert and kafka-tls-key")
 	case !encrypted && *f != (KafkaTLS{}):
-		return errors.New("kafka-tls settings have no effect without a listener that encrypts, such as --listeners SSL://0.0.0.0:9093")
+		return errors.New("kafka-tls settings have no effect without an SSL or SASL_SSL listener, such as --listeners SSL://0.0.0.0:9093")
 	case f.ClientCA == "" && (f.ClientsOptional || f.Principals != "" || f.ClientCRL != ""):
 		return errors.New("kafka-tls-client-optional, kafka-tls-client-crl and kafka-tls-principals have no effect without kafka-tls-client-ca")
 	}
@@ -98,13 +98,13 @@ func (c *Config) validateTLS() error {
 	return errors.Join(err, versionErr, c.Login.validate())
 }
 
-// Login says how clients log in on listeners that ask for it.
+// Login configures authentication on the SASL listeners.
 type Login struct {
 	// Mechanisms that are enabled. Default: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and, with OAuth,
 	// OAUTHBEARER.
 	Mechanisms []string
-	// Lifetime is how long a login lasts until the client has to log in again, on the same
-	// connection (connections.max.reauth.ms). Default: as long as the connection.
+	// Lifetime is how long a SASL session lasts until the client must re-authenticate on its
+	// connection (connections.max.reauth.ms). Default: unlimited.
 	Lifetime time.Duration
 	// OAuth selects the tokens that OAUTHBEARER and the admin API accept. Default: none.
 	OAuth OAuth
@@ -126,7 +126,7 @@ func (l *Login) validate() error {
 	return l.OAuth.Validate()
 }
 
-// minLifetime leaves clients the time to log in again before it is over.
+// minLifetime leaves clients time to re-authenticate before their session expires.
 const minLifetime = 2 * time.Second
 
 // clientTLS returns a listener's TLS configuration, or nil if it does not use TLS.

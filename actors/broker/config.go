@@ -21,115 +21,114 @@ import (
 	"chronik/wal/vfs"
 )
 
-// Config are a node's settings. The zero value of a field stands for its
-// default.
+// Config holds a node's settings. The zero value of a field selects its default.
 type Config struct {
 	// DataDir holds all of the node's data. Default "./chronik-data".
 	DataDir string
-	// KafkaAddr is where Kafka clients connect. Default "127.0.0.1:9092";
-	// port 0 picks a free one.
+	// KafkaAddr is the host:port to listen on for Kafka clients; port 0 picks a free port. Default
+	// "127.0.0.1:9092".
 	KafkaAddr string
-	// AdvertiseKafkaAddr is the host:port that clients are told to connect
-	// to. Default: the address that KafkaAddr turned out to be. A port of 0
-	// stands for the real one.
+	// AdvertiseKafkaAddr is the host:port advertised to Kafka clients; port 0 means the bound port.
+	// Default: the address that KafkaAddr is bound to.
 	AdvertiseKafkaAddr string
-	// Listeners are the addresses for Kafka clients if there is more than one, or
-	// one under another name. Default: PLAINTEXT at KafkaAddr, advertised as
-	// AdvertiseKafkaAddr, which are then unused.
+	// Listeners are named listeners for Kafka clients. They replace KafkaAddr and
+	// AdvertiseKafkaAddr. Default: one PLAINTEXT listener made from those two.
 	Listeners []Listener
-	// KafkaTLS encrypts the connections of clients to the listeners that say so.
+	// KafkaTLS configures TLS for the SSL and SASL_SSL listeners.
 	KafkaTLS KafkaTLS
 	// TLSMinVersion is the lowest TLS version that the Kafka listeners and the admin API accept:
 	// "1.2", the default, or "1.3". Links between nodes always use TLS 1.3.
 	TLSMinVersion string
-	// Login says how clients log in to the listeners that ask for it.
+	// Login configures authentication on the SASL listeners.
 	Login Login
 	// AuditLog names a file or pipe for the audit log of changes, authentications and denials.
 	// Default: see Audit.
 	AuditLog string
-	// Audit turns the audit log in the data directory on, and bounds its size. Default: off.
+	// Audit enables the audit log in the data directory and limits its size. Default: off.
 	Audit Audit
-	// FirstUser are the credentials of a user that is created if the cluster has never had one.
+	// FirstUser holds the credentials of a user that is created if the cluster has never had one.
 	// Default: none.
 	FirstUser []metafsm.Credential
 	// FirstUserSeed is a secret shared by all nodes with the same FirstUser. A cluster whose first
 	// user was created with it enforces ACLs even without SuperUsers. The first user is then the
 	// super user, and PLAINTEXT listeners are exempt.
 	FirstUserSeed metafsm.Secret
-	// Bundle is what a new node gets that this one has invited. Default: it invites none.
+	// Bundle is the secret that this node hands to a node it has invited. Default: invitations are
+	// disabled.
 	Bundle metafsm.Secret
 	// Rotation keeps the files that the node derives from its bundle, so that the bundle can be
 	// replaced while the node runs. It takes precedence over Bundle. Default: no rotation.
 	Rotation rotation.Store
-	// SuperUsers are principals, such as User:admin, that may do everything. All others then need
-	// ACLs, on every node of the cluster. Default: the cluster's access policy applies unchanged.
+	// SuperUsers are principals, such as User:admin, that have all permissions. All others then
+	// need ACLs, on every node of the cluster. Default: the cluster's access policy applies
+	// unchanged.
 	SuperUsers []string
-	// AllowEveryoneIfNoACLFound lets everybody do everything with resources for which there
-	// is no ACL.
+	// AllowEveryoneIfNoACLFound gives every principal full access to resources that have no ACL.
 	AllowEveryoneIfNoACLFound bool
-	// AdminAddr serves /ready, /health, /metrics and the admin API. Default
-	// "127.0.0.1:9644".
+	// AdminAddr is the host:port of the admin API, which can change the cluster. It also serves
+	// /ready, /serving, /health and /metrics. Default "127.0.0.1:9644".
 	AdminAddr string
-	// AdminNames are further host names under which AdminAddr is asked, as through a proxy;
-	// httpapi.AnyName stands for all. The node's addresses, its own host name and those that it
-	// tells others are known.
+	// AdminNames are additional host names that the admin API accepts in requests, such as a
+	// proxy's; "*" accepts any. The node's addresses, host name and advertised names are always
+	// accepted.
 	AdminNames []string
-	// AdminAccess says who may use AdminAddr. Default: everybody who reaches it.
+	// AdminAccess configures TLS and authentication for the admin API. Default: neither.
 	AdminAccess AdminAccess
 
-	// OnAnswering is called once AdminAddr answers, which is before the node has found its
-	// cluster and again if it starts anew. Default: nobody is told.
+	// OnAnswering, if set, is called once the admin API responds, which is before the node has
+	// found its cluster. It is called again if the node restarts to rejoin as a new member.
 	OnAnswering func(Addrs)
-	// Reload has the node read the files of keys and certificates again, as ReloadFiles does, with each
-	// signal, also while it starts: without new keys it may never find its cluster. Default: never.
+	// Reload triggers [Broker.ReloadFiles] with each signal. This also works during startup,
+	// because a node may need new keys to find its cluster. Default: none.
 	Reload <-chan os.Signal
 
-	// RaftAddr is where the other nodes of the cluster connect. Default
+	// RaftAddr is the host:port to listen on for replication between nodes. Default
 	// "127.0.0.1:9192".
 	RaftAddr string
-	// AdvertiseRaftAddr is the host:port that other nodes are told. Default
-	// and a port of 0 as for AdvertiseKafkaAddr.
+	// AdvertiseRaftAddr is the replication host:port advertised to other nodes; port 0 means the
+	// bound port. Default: the address that RaftAddr is bound to.
 	AdvertiseRaftAddr string
-	// GossipAddr is where nodes find each other, TCP and UDP. Default
+	// GossipAddr is the host:port to listen on for node discovery, TCP and UDP. Default
 	// "127.0.0.1:9193".
 	GossipAddr string
-	// AdvertiseGossipAddr is the host or host:port where other nodes find this
-	// one, as through NAT. Default: GossipAddr.
+	// AdvertiseGossipAddr is the gossip host or host:port advertised to other nodes, for example
+	// behind NAT. Default: GossipAddr.
 	AdvertiseGossipAddr string
-	// Join are gossip addresses of other nodes. A new node that is given some
-	// joins their cluster.
+	// Join lists gossip addresses of other nodes. A new node joins their cluster.
 	Join []string
-	// Expect is how many new nodes form a cluster together. Default 1 without
-	// Join: the node forms one alone; 0 with Join: the node never forms one.
+	// Expect is the number of new nodes that form a cluster together: 1, 3 or 5. Default: 1 without
+	// Join; with Join, the node only joins an existing cluster.
 	Expect int
-	// FormTimeout bounds how long a new node waits for the others. Default 5
-	// minutes.
+	// FormTimeout is how long a new node waits to form or join a cluster. Default 5 minutes.
 	FormTimeout time.Duration
 	// ClusterName keeps a new node from joining or forming a cluster with nodes
 	// that have a different one. It never separates members. Default: none.
 	ClusterName string
-	// ClusterTLS encrypts the links between nodes, if it is set.
+	// ClusterTLS configures mutual TLS between nodes. Default: plaintext.
 	ClusterTLS ClusterTLS
-	// GossipKeys names a file of keys that encrypt gossip. Default: plain text.
+	// GossipKeys names a file of base64 AES keys, one per line. The first encrypts gossip, and all
+	// decrypt it. Default: plaintext.
 	GossipKeys string
-	// Name is what people call the node. A new node of the same name takes its place once
-	// it is gone. Default: its address for Kafka clients.
+	// Name identifies the node in commands and messages. A new node with the name of a lost one
+	// replaces it. Default: the node's Kafka address.
 	Name string
-	// Rack is the node's rack, empty if it has none.
+	// Rack is the node's rack or availability zone (broker.rack). Default: none.
 	Rack string
 
-	// ReplicaSelector says where consumers read that name their rack (KIP-392):
-	// [SelectRackAware] or [SelectLeader]. Default: the first.
+	// ReplicaSelector selects the replica for consumers that set client.rack (KIP-392):
+	// [SelectRackAware], the default, or [SelectLeader].
 	ReplicaSelector string
 
-	// NoAutoCreateTopics keeps metadata requests from creating unknown topics.
+	// NoAutoCreateTopics stops Metadata requests from creating unknown topics.
 	NoAutoCreateTopics bool
-	// DefaultPartitions of topics created without a number. Default 1.
+	// DefaultPartitions is the partition count of topics created without one (num.partitions).
+	// Default 1.
 	DefaultPartitions int32
-	// OffsetsPartitions of __consumer_offsets. Default 50.
+	// OffsetsPartitions is the partition count with which __consumer_offsets is created. Default
+	// 50.
 	OffsetsPartitions int32
-	// GroupRebalanceDelay is how long the first rebalance of an empty consumer group waits
-	// for more members (group.initial.rebalance.delay.ms); negative for not at all. Default 3 s.
+	// GroupRebalanceDelay is how long the first rebalance of an empty consumer group waits for more
+	// members (group.initial.rebalance.delay.ms). A negative value disables the wait. Default 3 s.
 	GroupRebalanceDelay time.Duration
 	// GroupMinSessionTimeout and GroupMaxSessionTimeout bound the session timeout that a group
 	// member may request (group.min.session.timeout.ms, group.max.session.timeout.ms).
@@ -139,112 +138,106 @@ type Config struct {
 	// (offsets.retention.minutes), at least a minute. The node that coordinates a group
 	// decides, so all nodes need the same value. Default 7 days.
 	OffsetsRetention time.Duration
-	// DataShardsPerNode, see placement.Params. Default: one for each two cores that
-	// the process may use, 1 to 4: each shard's commits have an fsync of their own.
+	// DataShardsPerNode is the number of shards (Raft groups) for the partitions that this node
+	// leads. Each shard's commits need their own fsync. Default: one per two usable CPU cores, from
+	// 1 to 4.
 	DataShardsPerNode int
-	// MemoryBytes is the budget for the process's memory under load, at least
-	// MinMemoryBytes. Default: a quarter of what the process may use (control
-	// groups count); the rest is left to others. RequestBytes and TailBytes are
-	// parts of it.
+	// MemoryBytes is the process's memory budget under load, at least [MinMemoryBytes]. It includes
+	// RequestBytes and TailBytes. Default: a quarter of the machine's memory or cgroup limit.
 	MemoryBytes int64
-	// RequestBytes bounds the bytes of all requests in flight, and so the longest
-	// one. Default: an eighth of MemoryBytes, at most 1 GiB.
+	// RequestBytes limits the total size of the requests in flight, and therefore the size of one
+	// request. Default: an eighth of MemoryBytes, at most 1 GiB.
 	RequestBytes int64
-	// TailBytes bounds the memory of all partition tails: what bursts of records
-	// fill before the disk gets them a second time, in their segments. Default: see
-	// tailBytes.
+	// TailBytes limits the memory of all partition tails, which hold recent records until they are
+	// written to their segments. Default: an eighth to a half of MemoryBytes, at most 3 GiB.
 	TailBytes int64
-	// SegmentBytes bounds the size of segments: a topic's segment.bytes counts
-	// if it is smaller. Default: no bound beyond segment.bytes.
+	// SegmentBytes caps every topic's segment.bytes. Default: no cap.
 	SegmentBytes int64
-	// CheckpointBytes is how much a shard applies before it writes a
-	// checkpoint, unless the tails of all shards together ask for it earlier.
-	// Default: three quarters of TailBytes, at least 16 MiB.
+	// CheckpointBytes is how many bytes a shard applies before it writes a checkpoint. Memory
+	// pressure on the tails of all shards can trigger one earlier. Default: three quarters of
+	// TailBytes, at least 16 MiB.
 	CheckpointBytes int64
-	// KeepBytes is how many bytes of records a checkpoint must have to leave them in files
-	// of the write-ahead log, and KeepRunBytes how many must lie there together.
-	// Defaults: 256 MiB, 12 KiB.
+	// KeepBytes is the amount of records from which a checkpoint leaves them in the files of the
+	// write-ahead log instead of copying them. KeepRunBytes is the shortest contiguous run that
+	// qualifies. Defaults: 256 MiB, 12 KiB.
 	KeepBytes    int64
 	KeepRunBytes int
-	// RetainLogBytes is how much of each shard's log is kept for nodes that are
-	// away for a short while. Default 64 MiB.
+	// RetainLogBytes is how much of each shard's Raft log is kept so that a lagging replica can
+	// catch up without a snapshot. Default 64 MiB.
 	RetainLogBytes int64
-	// SnapshotBytesPerSecond bounds what the node sends to fill nodes that are
-	// far behind. Default 32 MiB.
+	// SnapshotBytesPerSecond limits the rate at which the node sends snapshots. Default 32 MiB.
 	SnapshotBytesPerSecond int64
-	// MoveBytesPerSecond bounds the records that partitions on their way to this
-	// node's shards bring with them. Default 64 MiB.
+	// MoveBytesPerSecond limits the rate at which partitions move to this node's shards. Default 64
+	// MiB.
 	MoveBytesPerSecond int64
-	// RetentionInterval is the time between two looks for records that may
-	// go. Default 30 s.
+	// RetentionInterval is the time between checks for segments that retention can delete. Default
+	// 30 s.
 	RetentionInterval time.Duration
-	// CleanerInterval is the time between two passes of log compaction.
-	// Default 15 s.
+	// CleanerInterval is the time between log compaction passes. Default 15 s.
 	CleanerInterval time.Duration
-	// ProducerExpiration is how long an idempotent producer may be silent
-	// before its partitions forget it (producer.id.expiration.ms). Default one
-	// day.
+	// ProducerExpiration is how long partitions keep the state of an idle idempotent producer
+	// (producer.id.expiration.ms). Default one day.
 	ProducerExpiration time.Duration
-	// TrustClockAfter is how long a jump of the machine's clock must stand before records
-	// expire by it, if no other nodes can tell what time it is. Default one day.
+	// TrustClockAfter is how long a jump of the system clock must persist before records expire by
+	// it, if no other node can confirm the time. Default one day.
 	TrustClockAfter time.Duration
-	// ProducerExpiryInterval is the time between two looks for such producers.
-	// Default ten minutes.
+	// ProducerExpiryInterval is the time between checks for expired producers. Default 10 minutes.
 	ProducerExpiryInterval time.Duration
-	// CheckpointInterval is the longest time between two checkpoints of a
-	// shard that has changed: what a restart has to replay. Default one minute.
+	// CheckpointInterval is the longest time between checkpoints of a shard that has changed. It
+	// limits how much a restart replays. Default one minute.
 	CheckpointInterval time.Duration
-	// ReplaceVoterAfter is how long a voter of the metadata may be away before
-	// another node, if there is one, votes in its place. Default 5 minutes.
+	// ReplaceVoterAfter is how long a metadata voter may be unreachable before another node, if
+	// there is one, takes over its vote. Default 5 minutes.
 	ReplaceVoterAfter time.Duration
-	// RetireShardAfter is how long a shard that was made for a topic's replica set
-	// may carry nothing before it is removed. 0 means a minute.
+	// RetireShardAfter is how long a shard that was created for a topic's replica set may be empty
+	// before it is removed. Default one minute.
 	RetireShardAfter time.Duration
-	// ScrubInterval is the time from one check of all files on the node to the
-	// next; negative for none. Default 7 days.
+	// ScrubInterval is the time between scrubs, which check all of the node's files for corruption.
+	// A negative value disables them. Default 7 days.
 	ScrubInterval time.Duration
-	// ScrubBytesPerSecond bounds how fast that reads. Default 8 MiB.
+	// ScrubBytesPerSecond limits the read rate of a scrub. Default 8 MiB.
 	ScrubBytesPerSecond int64
-	// DigestInterval is the time between two comparisons of the states of replicas.
-	// Default 10 s.
+	// DigestInterval is the time between comparisons of the replicas' states. Default 10 s.
 	DigestInterval time.Duration
-	// ShutdownTimeout bounds a clean stop. Default 8 s: docker stop and others kill after 10.
+	// ShutdownTimeout limits a graceful shutdown. Default 8 s, because docker stop and others kill
+	// a process after 10 s.
 	ShutdownTimeout time.Duration
 
-	// Chaos lets whoever reaches AdminAddr break the node on purpose.
+	// Chaos allows fault injection through the admin API.
 	Chaos bool
-	// ChaosProcess is how the process itself is broken; nil: it cannot be.
+	// ChaosProcess kills or pauses the process for fault injection. If it is nil, those faults are
+	// unavailable.
 	ChaosProcess chaos.Process
 
-	// MaxLevel is the highest level that the node says it supports and follows
-	// (R5). Default: this program's. Tests plant older and newer programs.
+	// MaxLevel is the highest feature level that the node announces and supports (R5). Tests set it
+	// to imitate older and newer versions. Default: the level of this binary.
 	MaxLevel uint32
-	// Version of the program, for other nodes and people.
+	// Version is the binary's version, as reported to other nodes and operators.
 	Version string
-	// FS is the file system that holds DataDir. Default: the machine's.
+	// FS is the file system that holds DataDir. Default: the operating system's.
 	FS vfs.FS
 	// Logger receives the node's log.
 	Logger zerolog.Logger
 }
 
-// The replica selectors.
+// Values of Config.ReplicaSelector.
 const (
 	SelectRackAware = "rack-aware" // an in-sync replica in the consumer's rack, else the leader
 	SelectLeader    = "leader"
 )
 
-// tailBytes returns the default of TailBytes. A node with little memory needs most
-// of it for other things; one with more than 3 GiB of tails would take long to
-// replay them when it starts again.
+// tailBytes returns the default of TailBytes. A node with little memory needs most of it for other
+// purposes, and more than 3 GiB of tails would take long to replay at a restart.
 func tailBytes(memory, requests int64) int64 {
 	return min(max(memory/8, min(memory*5/8-768<<20, heldBytes(memory)-requests)), 3<<30)
 }
 
-// heldBytes is how much of the memory budget requests and tails may hold: the heap
-// grows by half of that before the collector returns what they let go.
+// heldBytes is how much of the memory budget requests and tails may hold. The heap grows by half of
+// that before the GC reclaims what they release.
 func heldBytes(memory int64) int64 { return memory * 2 / 3 }
 
-// EnsureDefaults replaces zero values by the defaults.
+// EnsureDefaults replaces zero values by their defaults. Some fields stay zero: the component that
+// uses them applies the default.
 func (c *Config) EnsureDefaults() {
 	setString(&c.DataDir, "./chronik-data")
 	setString(&c.KafkaAddr, "127.0.0.1:9092")
@@ -300,14 +293,14 @@ func setString(p *string, def string) {
 	}
 }
 
-// MinMemoryBytes is the least memory budget that a node works with.
+// MinMemoryBytes is the smallest valid Config.MemoryBytes.
 const MinMemoryBytes = 256 << 20
 
-// maxFounders is how many nodes can form a cluster together: all are voters of
-// the metadata shard.
+// maxFounders is the most nodes that can form a cluster together. All become voters of the metadata
+// shard.
 const maxFounders = 5
 
-// Validate tells of every setting that cannot work, each in a sentence.
+// Validate returns the joined errors of all invalid settings. Call EnsureDefaults first.
 func (c *Config) Validate() error {
 	errs := c.validateAddrs()
 	wrong := func(is bool, format string, args ...any) {
@@ -321,7 +314,7 @@ func (c *Config) Validate() error {
 		"replica-selector %q is neither %s nor %s", c.ReplicaSelector, SelectRackAware, SelectLeader)
 	wrong(c.Expect < 0 || c.Expect > maxFounders, "expect %d: a cluster is formed by 1 to %d nodes; more can join later", c.Expect, maxFounders)
 	wrong(c.Expect%2 == 0 && c.Expect > 0 && c.Expect <= maxFounders,
-		"expect %d: form the cluster with an odd number of nodes, more can join later", c.Expect)
+		"expect %d: form the cluster with an odd number of nodes; more can join later", c.Expect)
 	wrong(c.DefaultPartitions < 1 || c.OffsetsPartitions < 1 || c.DataShardsPerNode < 1, "numbers of partitions and shards must be at least 1")
 	wrong(c.MemoryBytes < MinMemoryBytes, "memory budget of %d MiB: a node needs %d MiB", c.MemoryBytes>>20, MinMemoryBytes>>20)
 	wrong(c.MemoryBytes >= MinMemoryBytes && c.RequestBytes+c.TailBytes > heldBytes(c.MemoryBytes),
@@ -332,14 +325,14 @@ func (c *Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// validateAddrs returns what is wrong with the addresses.
+// validateAddrs returns an error for each invalid or duplicate address.
 func (c *Config) validateAddrs() (errs []error) {
 	type named struct{ name, addr string }
 	var listens []named
 	for i := range c.Listeners {
 		l := &c.Listeners[i]
 		if l.Name == defaultListener && l.Addr == c.KafkaAddr && l.Advertise == c.AdvertiseKafkaAddr {
-			listens = append(listens, named{"kafka-addr", l.Addr}) // which it stands for
+			listens = append(listens, named{"kafka-addr", l.Addr}) // the setting that it was made from
 		} else if err := l.validate(); err != nil {
 			errs = append(errs, err)
 		} else {
@@ -353,7 +346,7 @@ func (c *Config) validateAddrs() (errs []error) {
 		case err != nil:
 			errs = append(errs, fmt.Errorf("%s %q is not HOST:PORT: %w", a.name, a.addr, err))
 		case port != "0" && other != "":
-			errs = append(errs, fmt.Errorf("%s and %s are both %s: each needs an address of its own", other, a.name, a.addr))
+			errs = append(errs, fmt.Errorf("%s and %s are both %s: each needs its own address", other, a.name, a.addr))
 		default:
 			taken[a.addr] = a.name
 		}
@@ -385,7 +378,7 @@ func (c *Config) validateAddrs() (errs []error) {
 
 var validLabel = regexp.MustCompile(`^[A-Za-z0-9._:-]{1,128}$`)
 
-// validateName refuses what commands could not tell from a node's id.
+// validateName rejects invalid names, and those that commands would take for a node ID.
 func (c *Config) validateName() error {
 	if c.Name == "" {
 		return nil

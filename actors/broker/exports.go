@@ -11,13 +11,13 @@ import (
 	"chronik/wal/vfs"
 )
 
-// What programs that run a node have to know of its parts.
+// This file re-exports what programs that run a node need from its parts.
 
 // Names in a data directory.
 const (
-	// IdentityFile is in the data directory of each node that was ever started.
+	// IdentityFile exists in the data directory of every node that has been started.
 	IdentityFile = datadir.IdentityFile
-	// SecureDir is for the owner of the node, who can keep its keys and certificates there.
+	// SecureDir is where the program that runs the node can keep its keys and certificates.
 	SecureDir = datadir.SecureDir
 )
 
@@ -25,42 +25,42 @@ const (
 const MetaShard = core.MetaShard
 
 var (
-	// ErrDataDirInUse tells that another process runs on the data directory.
+	// ErrDataDirInUse reports that another process is using the data directory.
 	ErrDataDirInUse = datadir.ErrInUse
-	// ErrNameTaken ends a node whose name another live process uses: its data
+	// ErrNameTaken stops a node whose identity another live process uses, because its data
 	// directory was copied.
 	ErrNameTaken = gossip.ErrNameTaken
-	// ErrRemoved ends a node that was removed from the cluster. It can be closed as usual
+	// ErrRemoved stops a node that was removed from the cluster. The node can be closed as usual
 	// and must not be started again.
 	ErrRemoved = core.ErrRemoved
-	// ErrSuperseded ends a node that has to be started again, to get new copies.
+	// ErrSuperseded stops a node that must be restarted to receive new replicas.
 	ErrSuperseded = lifecycle.ErrSuperseded
-	// ErrActorGaveUp ends a node of which a part that it cannot do without failed again and again.
+	// ErrActorGaveUp stops a node in which an essential actor has failed repeatedly.
 	ErrActorGaveUp = status.ErrActorGaveUp
 )
 
 type (
-	// DirError is why a node cannot use its data directory.
+	// DirError reports why a node cannot use its data directory.
 	DirError = datadir.Error
-	// FormatError tells that the data directory was written by a newer program.
+	// FormatError reports that a newer version wrote the data directory.
 	FormatError = datadir.FormatError
-	// StorageError tells that a node could not start because its data is damaged
-	// or its disk failed. The process must exit with [ExitStorage].
+	// StorageError reports that a node could not start because its data is corrupt or its disk
+	// failed. The process must exit with [ExitStorage].
 	StorageError = datadir.StorageError
 
-	// Survey is what a stopped node has on its disk.
+	// Survey describes the data directory of a stopped node.
 	Survey = datadir.Survey
 	// SurveyedReplica is a replica in a [Survey].
 	SurveyedReplica = datadir.SurveyedReplica
-	// RecoverOptions say what is to be recovered after the loss of a majority.
+	// RecoverOptions select the shards to recover after a loss of quorum.
 	RecoverOptions = datadir.RecoverOptions
-	// Recovery tells what was or would be recovered.
+	// Recovery describes what was, or would be, recovered.
 	Recovery = datadir.Recovery
 	// RecoveredShard is a shard in a [Recovery].
 	RecoveredShard = datadir.RecoveredShard
 )
 
-// IsNewer tells if err says that a newer program wrote the data, which is no damage.
+// IsNewer reports whether err means that a newer version wrote the data. The data is not corrupt.
 func IsNewer(err error) bool { return datadir.IsNewer(err) }
 
 // Inspect is [datadir.Inspect].

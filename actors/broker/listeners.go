@@ -14,32 +14,32 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// Listener is an address for Kafka clients. A client that connects to it is told
-// the other nodes' addresses of the same name.
+// Listener is a named address for Kafka clients. Its clients receive the other nodes' addresses for
+// the listener of the same name.
 type Listener struct {
 	Name string // upper case, such as INTERNAL
 	Addr string // host:port to listen on; port 0 picks a free one
-	// Advertise is the host:port that clients are told. Default: the address
-	// that Addr turned out to be; a port of 0 stands for the real one.
+	// Advertise is the host:port advertised to clients; port 0 means the bound port. Default: the
+	// address that Addr is bound to.
 	Advertise string
 	// Protocol is one of [ProtocolPlain], [ProtocolTLS], [ProtocolLogin] and [ProtocolTLSLogin].
-	// Default: the one that Name says, else ProtocolPlain.
+	// Default: Name if that is a protocol, otherwise ProtocolPlain.
 	Protocol string
 }
 
-// defaultListener is the name of the listener that KafkaAddr stands for.
+// defaultListener is the name of the listener that is made from KafkaAddr.
 const defaultListener = "PLAINTEXT"
 
 var listenerName = regexp.MustCompile(`^[A-Z][A-Z0-9_]{0,99}$`)
 
-// ParseListeners reads Kafka's settings listeners and advertised.listeners:
-// NAME://HOST:PORT, several separated by commas. The error is a sentence.
+// ParseListeners parses Kafka's listeners and advertised.listeners: comma-separated lists of
+// NAME://HOST:PORT.
 func ParseListeners(listeners, advertised string) ([]Listener, error) {
 	var out []Listener
 	at := make(map[string]int)
 	for name, addr := range splitListeners(listeners) {
 		if _, twice := at[name]; twice {
-			return nil, fmt.Errorf("listeners name %s twice", name)
+			return nil, fmt.Errorf("listeners: %s is defined twice", name)
 		}
 		at[name] = len(out)
 		out = append(out, Listener{Name: name, Addr: addr})
@@ -47,15 +47,15 @@ func ParseListeners(listeners, advertised string) ([]Listener, error) {
 	for name, addr := range splitListeners(advertised) {
 		i, ok := at[name]
 		if !ok {
-			return nil, fmt.Errorf("advertised-listeners name %q, which listeners do not", name)
+			return nil, fmt.Errorf("advertised-listeners: %q is not defined in listeners", name)
 		}
 		out[i].Advertise = addr
 	}
 	return out, nil
 }
 
-// splitListeners yields names and addresses. What is no listener has a name
-// that validation refuses.
+// splitListeners yields names and addresses. A malformed item yields a listener that validation
+// rejects.
 func splitListeners(s string) func(yield func(name, addr string) bool) {
 	return func(yield func(name, addr string) bool) {
 		for part := range strings.SplitSeq(s, ",") {
@@ -106,7 +106,7 @@ func isWildcard(host string) bool {
 	return host != "" && strings.Trim(host, "0.") == "" // resolvers read "0" as 0.0.0.0
 }
 
-// PortError is why a node cannot have one of its addresses.
+// PortError reports that a node cannot bind one of its addresses.
 type PortError struct {
 	Setting string // its name, such as kafka-addr
 	Addr    string
@@ -119,9 +119,9 @@ func (e *PortError) Error() string { return fmt.Sprintf("%s %s: %v", e.Setting, 
 // Unwrap implements errors.Unwrap.
 func (e *PortError) Unwrap() error { return e.Err }
 
-// Check returns, joined, what a node with these settings would miss on this machine: files of
-// keys and certificates, a [DirError] if the data directory cannot be used, and a [PortError]
-// for each address that others have. Nothing is started.
+// Check reports what would stop a node with these settings on this machine, without starting it. It
+// joins the errors of key and certificate files, a [DirError] for an unusable data directory, and a
+// [PortError] for each address that cannot be bound.
 func Check(cfg Config) error {
 	cfg.EnsureDefaults()
 	b := &Broker{cfg: cfg}
@@ -131,8 +131,8 @@ func Check(cfg Config) error {
 	return errors.Join(keysErr, certsErr, datadir.Check(cfg.FS, cfg.DataDir), b.listen())
 }
 
-// listen takes the node's ports, so that those that other processes have are found before any
-// storage is touched, and all at once. Those for Kafka clients stay closed until openPorts.
+// listen binds all ports, so that every conflict is reported before storage is touched. The Kafka
+// ports refuse connections until openPorts.
 func (b *Broker) listen() error {
 	var errs []error
 	refused := func(setting, addr string, err error) bool {
@@ -161,7 +161,7 @@ func (b *Broker) listen() error {
 	refused("admin-addr", b.cfg.AdminAddr, err)
 	b.net.raftLn, err = net.Listen("tcp", b.cfg.RaftAddr)
 	refused("raft-addr", b.cfg.RaftAddr, err)
-	// Gossip opens its sockets itself, with errors that cannot be told apart.
+	// Gossip opens its own sockets, but its errors cannot be classified.
 	refused("gossip-addr", b.cfg.GossipAddr, tryPort(b.cfg.GossipAddr))
 	if len(errs) > 0 {
 		return errors.Join(errs...)
@@ -174,7 +174,7 @@ func (b *Broker) listen() error {
 	return err
 }
 
-// tryPort tells if an address is free for TCP and UDP.
+// tryPort returns an error unless an address is free for TCP and UDP.
 func tryPort(addr string) error {
 	ln, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -188,7 +188,7 @@ func tryPort(addr string) error {
 	return packets.Close()
 }
 
-// closePorts gives the ports back.
+// closePorts releases the ports.
 func (b *Broker) closePorts() {
 	for _, ln := range append(b.servers.kafkaLns, b.servers.adminLn, b.net.raftLn) {
 		if ln != nil {
@@ -218,15 +218,14 @@ func (b *Broker) listenerSetting(l *Listener) string {
 	return "listener " + l.Name
 }
 
-// advertised returns the address that others are told: the setting of that
-// name, or the bound one.
+// advertised returns the address to advertise: the value of the named setting, or else the bound
+// address.
 func advertised(name, setting string, bound net.Addr) (metafsm.Listener, error) {
 	addr := bound.(*net.TCPAddr)
 	l := metafsm.Listener{Host: addr.IP.String(), Port: uint16(addr.Port)}
 	if setting == "" {
 		if addr.IP.IsUnspecified() {
-			// Every interface was bound, and no address of them is told: the
-			// host name is the best guess.
+			// For a wildcard address, the host name is the best guess.
 			l.Host = hostName()
 		}
 		return l, nil

@@ -21,8 +21,8 @@ func machineMemory() int64 {
 	return min(total, cgroupLimit(os.DirFS("/"), total))
 }
 
-// maxOpenFiles returns how many descriptors this process may have. Go has
-// raised the soft limit to the hard one when the process began.
+// maxOpenFiles returns the process's open file limit. Go raises the soft limit to the hard limit at
+// startup.
 func maxOpenFiles() int {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
@@ -52,8 +52,7 @@ func cgroupLimit(root fs.FS, none int64) int64 {
 		)
 		switch {
 		case parts[0] == "0" && parts[1] == "":
-			// Above the first one the kernel ends the process, above the second one it slows it
-			// down more and more.
+			// Above memory.max the kernel kills the process; above memory.high it throttles it.
 			mount, files = "sys/fs/cgroup", []string{"memory.max", "memory.high"}
 		case hasController(parts[1], "memory"):
 			mount, files = "sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"}
@@ -83,8 +82,8 @@ func hasController(list, name string) bool {
 	return false
 }
 
-// readLimit returns the limit in a file; "max", what is no positive number, and
-// a file that is not there are none.
+// readLimit returns the limit in a file, or none if the file is missing or holds no positive
+// number, such as "max".
 func readLimit(root fs.FS, name string, none int64) int64 {
 	raw, err := fs.ReadFile(root, name)
 	if err != nil {

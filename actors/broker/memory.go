@@ -19,8 +19,8 @@ func memoryOf(budget int64) doctor.Memory {
 // returns "" if the budget fits. The node starts either way.
 func (c *Config) MemoryWarning() string { return memoryOf(c.MemoryBytes).Exceeded() }
 
-// memoryFacts is called by the examiner only. The limit is read again while it is too low, because
-// it can be raised without a restart.
+// memoryFacts is called only by the status monitor. It reads the limit again while it is too low,
+// because the limit can be raised without a restart.
 func (b *Broker) memoryFacts() doctor.Memory {
 	if b.memory.Budget == 0 || b.memory.Exceeded() != "" {
 		b.memory = memoryOf(b.cfg.MemoryBytes)

@@ -19,13 +19,13 @@ import (
 	"chronik/cluster/raft"
 )
 
-// peersFile remembers the other nodes below the data directory.
+// peersFile, in the data directory, stores the addresses of the other nodes.
 const peersFile = "peers"
 
-// network is how a node finds and reaches the others. It implements core.Peers.
+// network holds discovery and the links to other nodes. It implements core.Peers.
 type network struct {
 	raftLn    net.Listener
-	raftAddr  string // as others are told
+	raftAddr  string // as advertised
 	links     atomic.Pointer[link.Network]
 	gossip    *gossip.Gossip
 	discovery *discovery.Discovery
@@ -34,7 +34,7 @@ type network struct {
 	host      atomic.Pointer[raft.Host]
 
 	mu        sync.Mutex        // guards the rest
-	strangers map[string]string // the clusters of nodes that are in others
+	strangers map[string]string // cluster ID by name, for nodes of other clusters
 	rejection string            // why gossip last rejected a peer
 }
 
@@ -104,8 +104,8 @@ func (b *Broker) startNetwork(ctx context.Context) error {
 	if err := n.discovery.Start(b.node.System, n.gossip); err != nil {
 		return err
 	}
-	// A copy of a data directory must not speak in the name of the original:
-	// links start once gossip had the chance to notice.
+	// A node on a copied data directory must not act as the original, so links start only after
+	// gossip has had a chance to detect the duplicate.
 	select {
 	case <-n.discovery.FirstJoin():
 	case <-time.After(firstJoinTimeout):
@@ -122,7 +122,7 @@ func (b *Broker) startNetwork(ctx context.Context) error {
 			if host := n.host.Load(); host != nil && b.node.Lifecycle.Cleared(peer) {
 				return host.Receive(peer, frame)
 			}
-			return nil // not ready; Raft repeats what matters
+			return nil // not ready; Raft retransmits
 		},
 		OnCall: b.node.Answer, OnGuest: b.answerInvited, OnPeer: b.peerChanged,
 		Heartbeat: b.node.Monitor.Announcement, OnHeartbeat: b.node.Heard,
@@ -140,7 +140,7 @@ func (b *Broker) startNetwork(ctx context.Context) error {
 // strangersMax bounds how many nodes of other clusters are remembered.
 const strangersMax = 4096
 
-// heardOf hands over what gossip reports. It is called with gossip's locks held.
+// heardOf forwards a gossip event to discovery. It is called with gossip's locks held.
 func (n *network) heardOf(e gossip.Event) {
 	if s, ok := e.(*gossip.Stranger); ok {
 		n.mu.Lock()
@@ -158,11 +158,11 @@ func (n *network) heardOf(e gossip.Event) {
 	n.discovery.Post(e)
 }
 
-// firstJoinTimeout bounds how long a start waits until gossip has met the other
-// nodes: some of their addresses may not answer.
+// firstJoinTimeout limits how long startup waits for gossip to contact the other nodes, some of
+// which may not respond.
 const firstJoinTimeout = 3 * time.Second
 
-// gossipNode is what the node tells about itself.
+// gossipNode returns the description that the node gossips about itself.
 func (b *Broker) gossipNode() gossip.Node {
 	n := gossip.Node{
 		Name: b.node.Name, ClusterID: b.node.ClusterID(), NodeID: b.node.ID(), BootEpoch: b.node.BootEpoch,
@@ -175,8 +175,8 @@ func (b *Broker) gossipNode() gossip.Node {
 	return n
 }
 
-// reachable returns addr as other nodes are told it: one on all of the machine's addresses is
-// asked at the one where they find raft.
+// reachable returns addr as advertised to other nodes: a wildcard host is replaced by the host of
+// the Raft address.
 func reachable(addr, raft string) string {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || !net.ParseIP(host).IsUnspecified() {
@@ -189,7 +189,7 @@ func reachable(addr, raft string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// viewChanged is called on discovery's turn.
+// viewChanged is called by the discovery actor.
 func (b *Broker) viewChanged(v *discovery.View) {
 	if links := b.net.links.Load(); links != nil {
 		links.SetPeers(peersOf(v))
@@ -197,7 +197,7 @@ func (b *Broker) viewChanged(v *discovery.View) {
 	b.node.ViewChanged(v)
 }
 
-// peerChanged is called on a link's turn.
+// peerChanged is called by a link's actor.
 func (b *Broker) peerChanged(peer string, up bool) {
 	if host := b.net.host.Load(); host != nil && !up {
 		host.PeerDown(peer)
@@ -216,10 +216,10 @@ func peersOf(v *discovery.View) []string {
 	return names
 }
 
-// leaveTimeout bounds how long a stopping node waits for its goodbye to spread.
+// leaveTimeout limits how long a stopping node waits for its leave message to spread.
 const leaveTimeout = time.Second
 
-// leave tells the others that this node stops, and ends gossip and links.
+// leave announces that this node is stopping, and shuts down discovery and gossip.
 func (n *network) leave(ctx context.Context) error {
 	var errs []error
 	if n.discovery != nil {

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/net/publicsuffix"
 )
 
-// ownNames returns the host names that stand for this node: what its settings call it, and the
-// machine's name, also in the domains that the machine looks names up in.
+// hostNames returns the node's host names: those in its settings, and the machine's name with and
+// without each DNS search domain.
 func (b *Broker) ownNames() []string {
 	names := slices.Clone(b.cfg.AdminNames)
 	addrs := []string{b.cfg.AdminAddr, b.cfg.RaftAddr, b.cfg.AdvertiseRaftAddr, b.cfg.GossipAddr, b.cfg.AdvertiseGossipAddr}
@@ -21,7 +21,7 @@ func (b *Broker) ownNames() []string {
 	for _, addr := range addrs {
 		host, _, err := net.SplitHostPort(addr)
 		if err != nil {
-			host = addr // advertised for gossip without a port
+			host = addr // a gossip address may be advertised without a port
 		}
 		if host != "" {
 			names = append(append(names, host), kubernetesShortNames(host)...)
@@ -71,6 +71,5 @@ func searchDomains() []string {
 	return domains
 }
 
-// adminConnsMax returns how many connections the admin address may have, by how many
-// descriptors the process may have: see connsMax.
+// adminConnsMax returns the admin API's connection limit for a limit of open files. See connsMax.
 func adminConnsMax(files int) int { return max(8, min(512, files/16)) }

@@ -9,27 +9,25 @@ import (
 	"chronik/wal/partlog"
 )
 
-// writeBehindRate is how fast partition logs are written behind while there is
-// no hurry.
+// writeBehindRate is the rate of write-behind to partition logs without memory pressure.
 const writeBehindRate = 64 << 20
 
-// cleanRate is how fast compaction reads and writes, together.
+// cleanRate limits the combined read and write rate of compaction.
 const cleanRate = 64 << 20
 
-// Shares of the tails' budget between which the pauses of write-behind get shorter,
-// from those that writeBehindRate asks for to none. It then settles at the rate at
-// which clients write, instead of changing between a slow one and all that the disk
-// gives, which the write-ahead log's fsync would wait for.
+// Between these shares of the tails' budget, the pauses of write-behind shrink from those of
+// writeBehindRate to none. Write-behind then settles at the clients' write rate. Otherwise it would
+// alternate between a low rate and the disk's full rate, which delays the write-ahead log's fsync.
 const (
 	easyShare   = partlog.FlushShare
 	urgentShare = (1 + easyShare) / 2
 )
 
-// pacer slows write-behind, so that the write-ahead log's fsync does not wait
-// behind it (R15). It does not when the tails fill up, because appends would
-// have to write themselves then, or when the node stops.
+// pacer throttles write-behind, so that the write-ahead log's fsync does not queue behind it (R15).
+// It stops throttling when the tails fill up, because appends would then have to flush, and at
+// shutdown.
 type pacer struct {
-	budget         *partlog.Budget // nil: however full the tails are
+	budget         *partlog.Budget // nil for a constant rate
 	bytesPerSecond int64
 	hurry          atomic.Bool
 }
@@ -50,7 +48,7 @@ func (p *pacer) pause(bytes int) time.Duration {
 	return time.Duration(pause)
 }
 
-// ease returns the part of a pause that is left when a share of the budget is used.
+// ease returns the fraction of a pause that remains when a share of the budget is used.
 func ease(used float64) float64 {
 	return min(max((urgentShare-used)/(urgentShare-easyShare), 0), 1)
 }

@@ -14,27 +14,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// port is a TCP port that this process has and that is closed until open: the system refuses
-// who connects, so that clients go on to the next node at once. It is a [net.Listener] that
-// accepts nobody.
+// port is a TCP port that is bound but does not listen until open is called. The kernel refuses
+// connections meanwhile, so clients try the next node immediately. As a [net.Listener] it accepts
+// nothing.
 type port struct {
 	fd   int
 	addr net.Addr
 }
 
-// errClosedPort ends the making of a listener before it listens, and answers who waits for
-// connections meanwhile.
+// errClosedPort aborts the creation of a listener between bind and listen. Accept returns it too.
 var errClosedPort = errors.New("the port is not open yet")
 
-// backlog is as large as a system allows: each takes the lower one of this and its limit.
+// backlog requests the maximum; the kernel lowers it to its own limit.
 const backlog = 1<<16 - 1
 
-// takePort takes addr, host:port; port 0 picks a free one. One that another process listens
-// on is refused.
+// takePort binds addr, a host:port; port 0 picks a free port. It fails if another process listens
+// there.
 func takePort(addr string) (*port, error) {
 	var p *port
-	// Package net resolves the address and makes the socket, as for every listener; then this
-	// keeps a descriptor of it.
+	// Package net resolves the address and creates the socket, and Control keeps a duplicate of its
+	// descriptor.
 	config := net.ListenConfig{Control: func(network, resolved string, c syscall.RawConn) (err error) {
 		if ctlErr := c.Control(func(fd uintptr) { p, err = bindPort(fd, network, resolved) }); ctlErr != nil {
 			return ctlErr
@@ -44,7 +43,7 @@ func takePort(addr string) (*port, error) {
 		}
 		return errClosedPort
 	}}
-	config.SetMultipathTCP(false) // which would make another socket, and then this one
+	config.SetMultipathTCP(false) // MPTCP would create another socket before this one
 	if _, err := config.Listen(context.Background(), "tcp", addr); !errors.Is(err, errClosedPort) {
 		return nil, err
 	}
@@ -52,7 +51,7 @@ func takePort(addr string) (*port, error) {
 }
 
 func bindPort(socket uintptr, network, resolved string) (*port, error) {
-	at, err := net.ResolveTCPAddr("tcp", resolved) // tcp6 knows no 0.0.0.0
+	at, err := net.ResolveTCPAddr("tcp", resolved) // tcp6 does not resolve 0.0.0.0
 	if err != nil {
 		return nil, err
 	}
@@ -79,8 +78,8 @@ func bindPort(socket uintptr, network, resolved string) (*port, error) {
 	return p, nil
 }
 
-// socketAddr returns an address for a socket of IPv4 or IPv6. One of IPv6 that is bound to
-// no address in particular takes connections of both.
+// socketAddr converts an address for an IPv4 or IPv6 socket. An IPv6 wildcard socket accepts both
+// families.
 func socketAddr(at *net.TCPAddr, v6 bool) unix.Sockaddr {
 	if !v6 {
 		a := &unix.SockaddrInet4{Port: at.Port}
@@ -99,7 +98,7 @@ func socketAddr(at *net.TCPAddr, v6 bool) unix.Sockaddr {
 	return a
 }
 
-// open lets clients connect. The port belongs to the listener that it returns.
+// open starts listening. The returned listener owns the port.
 func (p *port) open() (net.Listener, error) {
 	if err := unix.Listen(p.fd, backlog); err != nil {
 		return nil, os.NewSyscallError("listen", err)

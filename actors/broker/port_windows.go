@@ -5,7 +5,7 @@ import (
 	"net"
 )
 
-// port is for nodes, which do not run here.
+// port is a stub, because nodes do not run on Windows.
 type port struct{ net.Listener }
 
 func takePort(string) (*port, error) { return nil, errors.ErrUnsupported }

@@ -24,7 +24,7 @@ import (
 	"chronik/wal/partlog"
 )
 
-// ports are those of a process.
+// ports connects the node to the real clock, network and goroutines.
 func (b *Broker) ports() core.Ports {
 	machine := runtime.RealClock()
 	if b.chaos.clock != nil {
@@ -37,14 +37,14 @@ func (b *Broker) ports() core.Ports {
 }
 
 const (
-	// memberShare is the part of the memory that members of groups may fill.
+	// memberShare limits the data of group members to 1/memberShare of the memory budget.
 	memberShare = 16
-	// producersShare is the part of it that idempotent producers may take before those that
-	// were silent for longest are forgotten early.
+	// producersShare limits the state of idempotent producers likewise. Beyond it, the producers
+	// that have been idle longest expire early.
 	producersShare = 16
 )
 
-// settings are how this node does its work.
+// settings translates the Config into the options of the node's parts.
 func (b *Broker) settings() node.Settings {
 	cfg := &b.cfg
 	b.storage.b = b
@@ -67,7 +67,7 @@ func (b *Broker) actorOptions() node.Options {
 	cfg := &b.cfg
 	memory := groups.NewMemory(cfg.MemoryBytes / memberShare)
 	b.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "chronik_coordinator_member_bytes", Help: "Bytes that members of consumer groups have brought along and that this node keeps.",
+		Name: "chronik_coordinator_member_bytes", Help: "Bytes of consumer group member data that this node holds.",
 	}, func() float64 { return float64(memory.Used()) }))
 	return node.Options{
 		Placement:    placement.Params{DataShardsPerNode: cfg.DataShardsPerNode},
@@ -94,7 +94,7 @@ func (b *Broker) dataOptions(shardID, replicaID uint64) replica.DataOptions {
 	}
 }
 
-// facts adds what the doctor has to know of clients and certificates.
+// facts adds the doctor's facts about clients, certificates, memory and security.
 func (b *Broker) facts(f *doctor.Facts) {
 	for _, s := range b.servers.kafka {
 		held, late := s.InFlight(f.Now.Add(-doctor.AnswerAfter))

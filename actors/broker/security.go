@@ -15,28 +15,27 @@ import (
 	"chronik/protocol/text"
 )
 
-// ClusterTLS are the PEM files with which the links between nodes are encrypted
-// and nodes prove who they are. All or none must be given. They are read again when
-// they change, and count for new connections then.
+// ClusterTLS holds the PEM files for mutual TLS between nodes. Set all three or none. They are
+// reloaded when they change, and then apply to new connections.
 type ClusterTLS struct {
 	Cert, Key string // this node's certificate chain and key
-	CA        string // who vouches for the other nodes' certificates
-	// Optional lets nodes take part that have no certificate or gossip key yet. With
-	// them this node does not encrypt.
+	CA        string // the CA of the other nodes' certificates
+	// Optional also accepts nodes that have no certificate or gossip key yet. Traffic with them is
+	// not encrypted.
 	Optional bool
 }
 
 func (c *Config) validateClusterTLS() error {
 	switch t := c.ClusterTLS; {
 	case (t.Cert == "") != (t.Key == "") || (t.Cert == "") != (t.CA == ""):
-		return errors.New("cluster-tls-cert, cluster-tls-key and cluster-tls-ca belong together: give all three or none")
+		return errors.New("cluster-tls-cert, cluster-tls-key and cluster-tls-ca must be set together")
 	case t.Optional && t.Cert == "" && c.GossipKeys == "":
 		return errors.New("cluster-tls-optional has no effect without cluster-tls-cert or gossip-keys")
 	}
 	return nil
 }
 
-// linkTLS returns how links are encrypted, nil if they are not.
+// linkTLS returns the TLS configuration of links, or nil if they are not encrypted.
 func (b *Broker) linkTLS() func() *tls.Config {
 	store := b.certs.nodes
 	if store == nil {
@@ -49,7 +48,7 @@ func (b *Broker) linkTLS() func() *tls.Config {
 	}
 }
 
-// tellOpen says once which addresses ask nobody who it is.
+// logUnauthenticated logs the addresses that do not require authentication.
 func (b *Broker) tellOpen() {
 	var open []string
 	for i := range b.cfg.Listeners {
@@ -70,14 +69,14 @@ func (b *Broker) tellOpen() {
 	level, who := zerolog.InfoLevel, "every user of this machine"
 	for _, addr := range open {
 		if host, _, err := net.SplitHostPort(addr); err != nil || !net.ParseIP(host).IsLoopback() {
-			level, who = zerolog.WarnLevel, "whoever reaches them"
+			level, who = zerolog.WarnLevel, "anyone who can reach them"
 		}
 	}
-	b.log.WithLevel(level).Strs("addrs", open).Msg("open addresses: " + who + " may read and change everything")
+	b.log.WithLevel(level).Strs("addrs", open).Msg("addresses without authentication: " + who + " may read and change everything")
 }
 
-// loadGossipKeys reads a file of AES keys in base64, one per line; the first
-// encrypts, all of them decrypt. nil if no file is given.
+// loadGossipKeys reads a file of base64 AES keys, one per line. The first encrypts, and all
+// decrypt. It returns nil for an empty path.
 func loadGossipKeys(path string) ([][]byte, error) {
 	if path == "" {
 		return nil, nil
@@ -107,16 +106,16 @@ func loadGossipKeys(path string) ([][]byte, error) {
 	return keys, nil
 }
 
-// ReloadGossipKeys reads the file of gossip keys again, so that they can be
-// rotated without a restart. After an error the keys are as before.
+// ReloadGossipKeys reloads the gossip key file, so that keys can be rotated without a restart.
+// After an error, the previous keys stay in use.
 func (b *Broker) ReloadGossipKeys() error {
 	keys, err := loadGossipKeys(b.cfg.GossipKeys)
 	if err == nil {
 		err = b.net.gossip.SetKeys(keys)
 	}
 	if err != nil {
-		return fmt.Errorf("gossip keys stay as they were: %w", err)
+		return fmt.Errorf("cannot reload the gossip keys; the previous keys stay in use: %w", err)
 	}
-	b.log.Info().Int("keys", len(keys)).Msg("gossip keys read again")
+	b.log.Info().Int("keys", len(keys)).Msg("gossip keys reloaded")
 	return nil
 }

@@ -33,15 +33,15 @@ func (b *Broker) serveAdmin() {
 	}, b.servers.adminLn)
 	b.servers.wg.Go(func() {
 		if err := b.servers.admin.Serve(); err != nil {
-			b.log.Error().Err(err).Msg("admin listener ended")
+			b.log.Error().Err(err).Msg("admin listener failed")
 		}
 	})
 }
 
-// degraded names what this node does not serve though it is ready.
+// degraded lists what this node does not serve although it is ready.
 func (b *Broker) degraded() []string {
 	out := b.node.Monitor.Degraded()
-	if b.node.Ready.Load() { // there is no discovery before
+	if b.node.Ready.Load() { // discovery may not exist earlier
 		if foreign := b.net.discovery.Foreign(); foreign != "" {
 			out = append(out, foreign)
 		}
@@ -75,10 +75,10 @@ func (b *Broker) serveKafka() {
 			Namespace: "chronik", Subsystem: "conn", Name: name, Help: help,
 		}, func() float64 { return float64(value()) }))
 	}
-	gauge("request_bytes", "Bytes of long requests in flight, of the kind that has most: with records, without, and huge ones. At the limit further ones wait.", budget.Fullest)
-	gauge("request_bytes_limit", "Bytes of long requests of one kind that may be in flight.", budget.Capacity)
-	gauge("held_request_bytes", "Bytes of all requests that the node holds, also short ones and those that wait for something.", budget.InUse)
-	gauge("unread_bytes", "Bytes of answers that clients have not taken. When they are too many, connections that take nothing are closed.", budget.Unread)
+	gauge("request_bytes", "Bytes of large requests in flight in the fullest class (with records, without records, or very large). At the limit, further requests wait.", budget.Fullest)
+	gauge("request_bytes_limit", "Limit on the bytes of large requests in flight, per class.", budget.Capacity)
+	gauge("held_request_bytes", "Bytes of all requests that the node holds, including small and waiting ones.", budget.InUse)
+	gauge("unread_bytes", "Bytes of responses that clients have not read. Above a limit, the node closes connections that read nothing.", budget.Unread)
 	h := handlers.New(handlers.Options{
 		Config: handlers.Config{
 			BrokerID: b.node.ID(), MaxLevel: b.cfg.MaxLevel, AutoCreateTopics: !b.cfg.NoAutoCreateTopics,
@@ -110,38 +110,37 @@ func (b *Broker) serveKafka() {
 		b.servers.kafka = append(b.servers.kafka, s)
 		b.servers.wg.Go(func() {
 			if err := s.Serve(); err != nil {
-				b.log.Error().Err(err).Str("listener", b.cfg.Listeners[i].Name).Msg("kafka listener ended")
+				b.log.Error().Err(err).Str("listener", b.cfg.Listeners[i].Name).Msg("kafka listener failed")
 			}
 		})
 	}
 }
 
-// connsMax returns how many clients may be connected to each of some listeners, by how
-// many descriptors the process may have. Half of them are for files and other nodes: a
-// node that cannot open a file of its own has to end, and clients then go on to the next. All
-// of them have a quarter of the memory for their buffers and stacks.
+// connsMax returns the connection limit of each listener. Half of the open file limit is reserved
+// for storage and peers: a node that cannot open its own files must exit, and its clients would
+// then overload the next node. Buffers and stacks of all connections get a quarter of the memory
+// budget.
 func connsMax(files int, memory int64, listeners int) int {
 	const connBytes = 32 << 10
 	return max(1, min(20_000, files/2/listeners, int(memory/4/connBytes)/listeners))
 }
 
-// Times of redirectClients, which looks redirectTicks times at most, and until
-// redirectQuiet looks in a row find nothing new. They are counted so that a node
-// that stood still takes that for no silence of its clients.
+// redirectClients polls at most redirectTicks times, and stops after redirectQuiet consecutive
+// polls without a misdirected request. It counts polls instead of time, so that a stall of the node
+// is not mistaken for idle clients.
 const (
 	redirectTick  = 50 * time.Millisecond
 	redirectTicks = 60
 	redirectQuiet = 10
 )
 
-// redirectClients goes on serving after the leaders have gone to other nodes, so
-// that clients who ask here for them are told where they are. Who finds a closed
-// port instead has to ask for the metadata, and some clients do that only every 5 s. It is
-// a courtesy: a stop without time for it is none the worse.
+// redirectClients keeps serving after leadership has moved, so that clients learn the new leaders
+// from the error responses. A client that finds a closed port must refresh its metadata, which some
+// do only every 5 s. This is best effort: running out of time is not an error.
 func (b *Broker) redirectClients(ctx context.Context) error {
 	stays := func(n *metafsm.Broker) bool { return !b.node.IsStopping(n.ID) }
 	if b.servers.handler == nil || !slices.ContainsFunc(b.node.Image.Load().Brokers(), stays) {
-		return nil // there is nobody else
+		return nil // no other node remains
 	}
 	tick := time.NewTicker(redirectTick)
 	defer tick.Stop()
@@ -170,7 +169,7 @@ func (b *Broker) stopKafka(context.Context) error {
 	return nil
 }
 
-// awaitRequests waits until the requests under way are answered.
+// awaitRequests waits for the responses to the requests in flight.
 func (b *Broker) awaitRequests(ctx context.Context) error {
 	var errs []error
 	for _, s := range b.servers.kafka {
@@ -182,7 +181,7 @@ func (b *Broker) awaitRequests(ctx context.Context) error {
 // fetchBytesMax bounds the record bytes of one fetch response.
 const fetchBytesMax = 64 << 20
 
-// dataDir returns the data directory for people on other machines.
+// dataDir returns the absolute path of the data directory, for clients on other machines.
 func (b *Broker) dataDir() string {
 	abs, err := filepath.Abs(b.cfg.DataDir)
 	if err != nil {

@@ -9,8 +9,7 @@ import (
 	"chronik/actors/serve/conn"
 )
 
-// brokerConfigs are the settings that DescribeConfigs reports as this node's, under
-// Kafka's names.
+// brokerConfigs returns the node's settings under Kafka's names, for DescribeConfigs.
 func (b *Broker) brokerConfigs() map[string]string {
 	var listeners, advertised []string
 	for _, l := range b.addrs.Listeners {
@@ -48,17 +47,17 @@ func (b *Broker) brokerConfigs() map[string]string {
 		"log.retention.check.interval.ms": b.cfg.RetentionInterval,
 		"producer.id.expiration.ms":       b.cfg.ProducerExpiration,
 	} {
-		if d != 0 { // else the default of the part that uses it
+		if d != 0 { // otherwise the component's default applies
 			out[name] = millis(d)
 		}
 	}
 	return out
 }
 
-// kafkaRequestMax is the longest request that Kafka takes, by default.
+// kafkaRequestMax is Kafka's default socket.request.max.bytes.
 const kafkaRequestMax = 100 << 20
 
-// requestBytesMax is the longest request.
+// requestBytesMax returns the maximum size of a request.
 func (b *Broker) requestBytesMax() int64 { return min(kafkaRequestMax, b.cfg.RequestBytes) }
 
 func number[T int | int32 | int64](n T) string { return strconv.FormatInt(int64(n), 10) }

@@ -20,7 +20,8 @@ import (
 	"chronik/wal/vfs"
 )
 
-// storage is the write-ahead log and Raft on it. It implements lifecycle.Storage.
+// storage holds the write-ahead log and the Raft host that uses it. It implements
+// lifecycle.Storage.
 type storage struct {
 	b       *Broker
 	log     *wal.LogStore
@@ -34,7 +35,7 @@ type storage struct {
 // ReadMark implements lifecycle.Storage.
 func (*storage) ReadMark(fsys vfs.FS, dir string) (wal.Mark, error) { return wal.ReadMark(fsys, dir) }
 
-// halt ends the node and never returns, so that the log lets go of none of Raft's workers.
+// halt stops the node and never returns, so that no Raft worker continues after the failure.
 func (s *storage) halt(err error) { replica.Halt(s.b.node.Fatal, err) }
 
 // OpenLog implements lifecycle.Storage.
@@ -43,7 +44,7 @@ func (s *storage) OpenLog() (_ core.Log, err error) {
 	s.log, err = wal.Open(wal.Options{
 		FS: b.cfg.FS, Dir: n.Dir.Join(datadir.LogDir),
 		CacheBytes: min(b.cfg.MemoryBytes/16, logCacheMax),
-		// The log keeps what the tails hold, and what comes while that is flushed.
+		// The log must hold the tails' records and those that arrive while they are flushed.
 		PressureBytes: logBytesMin + b.cfg.TailBytes*3/2,
 		Logger:        b.log.With().Str("component", "wal").Logger(), Registerer: b.registry,
 		Events: wal.Events{
@@ -80,12 +81,11 @@ func (s *storage) OpenRaft(promises []raft.Promise) (_ core.Raft, err error) {
 	return engine{s.raft, s.log}, nil
 }
 
-// logBytesMin is how large the log may get, however small the tails are, before
-// shards have to write checkpoints for its sake.
+// logBytesMin is the size that the log may reach, however small the tails are, before it forces
+// shards to write checkpoints.
 const logBytesMin = 512 << 20
 
-// logCacheMax bounds the log's newest entries that are kept in memory, for replicas
-// that are a little behind.
+// logCacheMax limits the cache of recent log entries, which serves slightly lagging replicas.
 const logCacheMax = 32 << 20
 
 // maxLogFiles bounds the descriptors that partition logs keep open. With fewer
@@ -117,7 +117,7 @@ func (e engine) NewProposer(shardID uint64, onLost func(uint64)) commit.Proposer
 	return e.Host.NewProposer(shardID, onLost)
 }
 
-// wire is the links as Raft may use them.
+// wire is Raft's transport. It sends only to peers that the lifecycle manager has cleared.
 type wire struct {
 	links *link.Network
 	life  *lifecycle.Manager
@@ -128,7 +128,7 @@ func (w wire) Post(peer string, f raft.Frame) bool {
 	return w.life.Cleared(peer) && w.links.Post(peer, f)
 }
 
-// close ends Raft and its log, as far as they were opened.
+// close closes Raft and its log, if they were opened.
 func (s *storage) close() error {
 	switch {
 	case s.raft != nil:
@@ -139,26 +139,26 @@ func (s *storage) close() error {
 	return nil
 }
 
-var errHalted = errors.New("the storage has failed, and Raft with it")
+var errHalted = errors.New("Raft halted after a storage failure")
 
-// closeRaft is the step of a stop that ends Raft and its log. A full disk is no failure.
+// closeRaft is the shutdown step that closes Raft and its log. A full disk is not a failure.
 func (b *Broker) closeRaft(context.Context) error {
 	if b.node.Failed() {
-		return errors.New("not stopped after a storage failure")
+		return errors.New("cannot close Raft after a storage failure")
 	}
 	var err error
 	if !b.finishes(func() { err = b.storage.close() }, nil) {
 		return errHalted
 	}
 	if _, full := errors.AsType[*wal.DiskFullError](err); full {
-		b.log.Warn().Err(err).Msg("stopped on a full disk: what came last could not be written, and nobody was told that it was; all that was acknowledged is there")
+		b.log.Warn().Err(err).Msg("stopped on a full disk: the last unacknowledged writes were dropped; no acknowledged data is lost")
 		return nil
 	}
 	return err
 }
 
-// finishes runs what waits for Raft, and tells if it came to its end before Raft halted or time
-// was up. If not, the data directory must stay locked: only the end of the process ends that work.
+// finishes runs do, which may wait for Raft, and reports whether it returned before Raft halted or
+// up fired. If not, the data directory must stay locked: only process exit stops that work.
 func (b *Broker) finishes(do func(), up <-chan time.Time) bool {
 	select {
 	case <-b.node.Halted():

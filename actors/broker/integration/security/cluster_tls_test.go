@@ -118,7 +118,7 @@ func TestHalfConfiguredSecurityIsRefused(t *testing.T) {
 	empty := filepath.Join(t.TempDir(), "empty")
 	require.NoError(t, os.WriteFile(empty, nil, 0o600))
 	for says, change := range map[string]func(*broker.Config){
-		"belong together":      func(cfg *broker.Config) { cfg.ClusterTLS.Cert = full.Cert },
+		"must be set together": func(cfg *broker.Config) { cfg.ClusterTLS.Cert = full.Cert },
 		"cluster-tls-ca":       func(cfg *broker.Config) { cfg.ClusterTLS = full; cfg.ClusterTLS.CA = "nowhere.pem" },
 		"holds no certificate": func(cfg *broker.Config) { cfg.ClusterTLS = full; cfg.ClusterTLS.CA = empty },
 		"cluster-tls-cert":     func(cfg *broker.Config) { cfg.ClusterTLS = full; cfg.ClusterTLS.Key = full.CA },

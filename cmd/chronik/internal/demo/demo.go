@@ -39,14 +39,14 @@ const (
 func Command() *cobra.Command {
 	var dataDir string
 	cmd := &cobra.Command{
-		Use: "demo", Short: "Run a cluster of three nodes on this machine, to try things out", GroupID: cli.GroupNode,
-		Long: `Run a cluster of three nodes on this machine, to try things out, and say what to
-type next. Ctrl-C ends it and removes its data, unless --data-dir says where they
-are to be kept: with the same directory the cluster goes on where it was.
+		Use: "demo", Short: "Run a three-node trial cluster on this machine", GroupID: cli.GroupNode,
+		Long: `Run a three-node cluster on this machine and print commands to try. Ctrl-C stops
+the cluster and deletes its data. With --data-dir the data is kept, and the next
+run with that directory resumes the cluster.
 
-The first node has the ports that the other commands ask without being told. If
-something else has them, all nodes get others, and what to type names them. Each
-node is a process of its own: kill one, and see how the others go on.`,
+node1 uses the default ports, so other commands need no address. If those ports are
+in use, all nodes get other ports and the printed commands include them. Each node
+is a separate process: kill one to see the others take over.`,
 		Example: `  chronik demo
   chronik demo --data-dir ./trial`,
 		Args: cli.Args(cobra.NoArgs),
@@ -56,7 +56,7 @@ node is a process of its own: kill one, and see how the others go on.`,
 			return runDemo(ctx, dataDir, cmd.InOrStdin(), cmd.OutOrStdout())
 		},
 	}
-	cmd.Flags().StringVar(&dataDir, "data-dir", "", "`directory` that keeps the nodes' data (default: a temporary one)")
+	cmd.Flags().StringVar(&dataDir, "data-dir", "", "`directory` in which the nodes' data is kept (default: a temporary directory)")
 	return cmd
 }
 
@@ -71,7 +71,7 @@ type demoNode struct {
 	*process.Node
 	dir   string
 	flags []string
-	ports map[string]string // addresses by the flags' first words
+	ports map[string]string // addresses by flag, without the suffix -addr
 }
 
 func runDemo(ctx context.Context, dataDir string, in io.Reader, out io.Writer) (err error) {
@@ -85,13 +85,13 @@ func runDemo(ctx context.Context, dataDir string, in io.Reader, out io.Writer) (
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(d.dir)) }()
 	}
-	for _, v := range os.Environ() { // settings of some other node
+	for _, v := range os.Environ() { // settings meant for another node
 		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, cli.EnvPrefix) {
 			os.Unsetenv(name) //nolint:errcheck // it is set
 		}
 	}
 	begin := time.Now()
-	// Their end is Close's matter, in good order.
+	// The nodes outlive ctx, so that close can shut them down gracefully.
 	running, kill := context.WithCancel(context.WithoutCancel(ctx))
 	defer kill()
 	defer d.close()
@@ -105,7 +105,7 @@ func runDemo(ctx context.Context, dataDir string, in io.Reader, out io.Writer) (
 	return d.watch(ctx, running, enters(in), out)
 }
 
-// start starts the nodes, which live as long as running, and waits until all serve.
+// start starts the nodes and waits until all serve. They are killed when running is canceled.
 func (d *demo) start(ctx, running context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, demoStartLimit)
 	defer cancel()
@@ -188,7 +188,7 @@ func (d *demo) launch(running context.Context, n *demoNode) (err error) {
 	return err
 }
 
-// demoPorts are those of the first node: the defaults. The others' are higher by 10000 each.
+// demoPorts are the first node's ports, the defaults. Each further node adds 10000.
 var demoPorts = map[string]int{"kafka": 9092, "admin": 9644, "raft": 9192, "gossip": 9193}
 
 // choosePorts gives each node its flags. It takes the first set of ports that are all free.
@@ -210,7 +210,7 @@ func (d *demo) choosePorts() error {
 			return nil
 		}
 	}
-	return fmt.Errorf("no free ports for %d nodes, from 127.0.0.1:9092 on", demoNodes)
+	return fmt.Errorf("no free ports for %d nodes at or above 127.0.0.1:9092", demoNodes)
 }
 
 func isFree(addr string) bool {
@@ -232,7 +232,7 @@ func (d *demo) setFlags() {
 	}
 }
 
-// explain says what to type next.
+// explain prints the commands to try next.
 func (d *demo) explain(out io.Writer, took time.Duration, temporary bool) {
 	var addrs []string
 	for _, n := range d.nodes {
@@ -246,16 +246,16 @@ func (d *demo) explain(out io.Writer, took time.Duration, temporary bool) {
 	text.Fprintf(out, `  echo hello | %[1]s produce greetings
   %[1]s consume greetings --from-beginning
   %[1]s cluster status
-  kill -9 %[2]d    # node3; nothing is lost, and the others go on
+  kill -9 %[2]d    # node3; nothing is lost, and the others take over
 `, program, d.nodes[2].Pid())
 	if temporary {
-		fmt.Fprintln(out, "\nCtrl-C ends the cluster and removes its data")
+		fmt.Fprintln(out, "\nCtrl-C stops the cluster and deletes its data")
 	} else {
-		text.Fprintf(out, "\nCtrl-C ends the cluster; its data stay in %s\n", d.dir)
+		text.Fprintf(out, "\nCtrl-C stops the cluster; its data stays in %s\n", d.dir)
 	}
 }
 
-// typed returns how a person runs this program.
+// typed returns the command with which the user runs this binary.
 func (d *demo) typed() string {
 	if found, err := exec.LookPath("chronik"); err == nil && sameFile(found, d.program) {
 		return "chronik"
@@ -272,7 +272,7 @@ func sameFile(a, b string) bool {
 	return err == nil && otherErr == nil && os.SameFile(one, other)
 }
 
-// watch says which nodes end, and starts them again when lines tells it to, until ctx ends.
+// watch reports nodes that exit and restarts them at each input line, until ctx is canceled.
 func (d *demo) watch(ctx, running context.Context, lines <-chan struct{}, out io.Writer) error {
 	ended := make(chan int)
 	await := func(i int) {
@@ -291,7 +291,7 @@ func (d *demo) watch(ctx, running context.Context, lines <-chan struct{}, out io
 	for {
 		select {
 		case i := <-ended:
-			fmt.Fprintf(out, "node%d has ended; press Enter to start it again\n", i+1)
+			fmt.Fprintf(out, "node%d has exited; press Enter to restart it\n", i+1)
 		case <-lines:
 			for i, n := range d.nodes {
 				if n.Running() {
@@ -301,7 +301,7 @@ func (d *demo) watch(ctx, running context.Context, lines <-chan struct{}, out io
 					return err
 				}
 				go await(i)
-				if n.AwaitReady(ctx) == nil { // else it has ended, or all do
+				if n.AwaitReady(ctx) == nil { // otherwise it exited, or the demo is stopping
 					fmt.Fprintf(out, "node%d serves again, as process %d\n", i+1, n.Pid())
 				}
 			}
@@ -311,7 +311,7 @@ func (d *demo) watch(ctx, running context.Context, lines <-chan struct{}, out io
 	}
 }
 
-// enters tells of each line that a person types. It reads until in ends, as long as the program.
+// enters signals each input line. Its goroutine runs until in is closed or the process exits.
 func enters(in io.Reader) <-chan struct{} {
 	lines := make(chan struct{})
 	go func() {
@@ -322,7 +322,7 @@ func enters(in io.Reader) <-chan struct{} {
 	return lines
 }
 
-// close stops the nodes that run, in good order if they can.
+// close shuts the running nodes down, and kills those that do not stop in time.
 func (d *demo) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), demoStopLimit)
 	defer cancel()

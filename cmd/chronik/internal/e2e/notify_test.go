@@ -24,7 +24,7 @@ func TestServiceManagerIsTold(t *testing.T) {
 		require.NoError(t, err)
 		return string(buf[:size])
 	}
-	require.Equal(t, "READY=1\nSTATUS=waiting for the cluster, http://"+n.ready["admin"]+"/ready says for what", read())
+	require.Equal(t, "READY=1\nSTATUS=waiting for the cluster, http://"+n.ready["admin"]+"/ready has the reason", read())
 	require.Equal(t, "STATUS=serving Kafka clients at "+n.ready["kafka"], read())
 	require.Zero(t, n.stop(t, syscall.SIGTERM))
 	require.Equal(t, "STOPPING=1\nSTATUS=stopping", read())

@@ -22,8 +22,8 @@ func TestHangupReadsTheGossipKeysAgain(t *testing.T) {
 	write("AAAAAAAAAAAAAAAAAAAAAA==\n")
 	n := startNode(t, t.TempDir(), nil, "--gossip-keys", keys)
 	for _, step := range []struct{ text, says string }{
-		{"no key\n", "could be read again"},
-		{"AQEBAQEBAQEBAQEBAQEBAQ==\nAAAAAAAAAAAAAAAAAAAAAA==\n", "gossip keys read again"},
+		{"no key\n", "cannot reload all"},
+		{"AQEBAQEBAQEBAQEBAQEBAQ==\nAAAAAAAAAAAAAAAAAAAAAA==\n", "gossip keys reloaded"},
 	} {
 		write(step.text)
 		require.NoError(t, n.cmd.Process.Signal(syscall.SIGHUP))
@@ -39,7 +39,7 @@ func TestHangupDoesNotEndANode(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, t.TempDir(), nil)
 	require.NoError(t, n.cmd.Process.Signal(syscall.SIGHUP))
-	eventually(t, "it says so", func() bool { return strings.Contains(n.log.String(), "no files of keys or certificates") })
+	eventually(t, "it says so", func() bool { return strings.Contains(n.log.String(), "no key or certificate files") })
 	n.chronik(t, "", "topic", "create", "t").ok(t)
 	require.Zero(t, n.stop(t, syscall.SIGTERM))
 }
@@ -62,7 +62,7 @@ func TestHangupDoesNotEndAStart(t *testing.T) {
 	require.NoError(t, cmd.Process.Signal(syscall.SIGHUP))
 	require.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
 	require.NoError(t, cmd.Wait(), "a hangup would have ended it first; log:\n%s", log)
-	require.Contains(t, log.String(), "stopping before the start was complete")
+	require.Contains(t, log.String(), "stopping during startup")
 }
 
 // Goal: a node that waits for its cluster comes to it once it has the right keys.

@@ -48,7 +48,7 @@ func TestPausedVoterStartsAgainByItself(t *testing.T) {
 	})
 	paused.cmd.Process.Signal(syscall.SIGCONT)
 	eventually(t, "it follows again", func() bool { return paused.metaRole(t, own) != "" && late.metaRole(t, own) != "" })
-	eventually(t, "it has started again", func() bool { return strings.Contains(paused.log.String(), "this node starts again") })
+	eventually(t, "it has started again", func() bool { return strings.Contains(paused.log.String(), "restarting the node") })
 	eventually(t, "it is ready", func() bool { return len(paused.clusterStatus(t).Nodes) == 4 })
 	paused.chronik(t, "a\n", "produce", "t").ok(t)
 	for _, n := range append(c.nodes[:], late) {

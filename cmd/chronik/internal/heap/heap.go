@@ -1,5 +1,5 @@
-// Package heap sets Go's garbage collector up for a node, whose memory is nearly all
-// record bytes: the tails grow to gigabytes and lose most of that at once.
+// Package heap tunes Go's garbage collector for a node. A node's heap is nearly all record bytes:
+// the tails grow to gigabytes and then release most of that in one step.
 package heap
 
 import (
@@ -9,25 +9,21 @@ import (
 )
 
 const (
-	// gcPercent lets a large heap grow to one and a half times what is in use,
-	// not to twice. Nearly all of it is record bytes without pointers:
-	// collecting it costs little, memory that was never touched before costs
-	// more.
+	// gcPercent lets a large heap grow to 1.5 times the live data instead of twice. Record bytes
+	// contain no pointers, so collecting them is cheaper than faulting in new pages.
 	gcPercent = 50
-	// ballastBytes keeps a small heap from being collected all the time, which
-	// single requests would wait for. It is counted as in use, but never
-	// touched, so it is address space and no memory.
+	// ballastBytes prevents constant collection of a small heap, which would delay requests. The
+	// ballast counts as live but is never touched, so it uses only address space.
 	ballastBytes = 64 << 20
-	// outsideBytes is the memory that the collector does not count, such as
-	// the program itself. It also exceeds its limit a little, by less than a
-	// sixteenth.
+	// outsideBytes is the memory that the GC does not count, such as the binary itself. The GC also
+	// exceeds its limit, by less than a sixteenth.
 	outsideBytes = 48 << 20
 )
 
-// SetUp gives the garbage collector a budget of bytes as its limit, so that it works
-// harder instead of letting the process grow (R14), though not all the time, and has it
-// keep memory that is likely to be used again. The variables GOMEMLIMIT and GOGC each take the place of
-// one of the two. It is for the whole process; call release when the node has stopped.
+// SetUp derives the GC's memory limit from a budget in bytes, so that the GC runs more often
+// instead of letting the process grow (R14), though never continuously. It also retains memory that
+// is likely to be reused. GOMEMLIMIT overrides the first and GOGC the second. SetUp affects the
+// whole process; call release when the node has stopped.
 func SetUp(budget int64) (release func()) {
 	var (
 		ballast []byte

@@ -8,32 +8,32 @@ import (
 )
 
 const (
-	// giveBackBytes is how much a heap that was larger gives back, after giveBackAfter
-	// without a collection. One that is in heavy use is collected more often.
+	// giveBackBytes is how much retained memory is released after each giveBackAfter without a
+	// collection. A busy heap is collected more often and so releases nothing.
 	giveBackBytes = 32 << 20
 	giveBackAfter = 10 * time.Second
-	// reachedPercent is a GOGC whose goal any heap has reached, or nearly.
+	// reachedPercent is a GOGC whose goal every heap has reached, or nearly.
 	reachedPercent = 10
-	// leastGarbage is how much there is between two collections, also if what is in use
-	// leaves no room for it below the limit. Go would spend half of the processors' time on
-	// collecting there, and each request would wait for that.
+	// leastGarbage is the minimum allocation between two collections, even if the live data leaves
+	// no space for it below the limit. Otherwise Go would spend half of the CPU time on GC and
+	// delay every request.
 	leastGarbage = 32 << 20
 )
 
-// keeper has the heap keep for a while what it once needed.
+// keeper retains the heap's peak size for a while.
 //
-// Go returns what exceeds the next collection's goal within seconds, and the goal
-// follows what is in use. When the tails are written, gigabytes go to the system, to be
-// fetched again page by page a moment later. A virtual machine hands such memory on to
-// its host; where that stops the disk, every fsync waits for it.
+// Go releases memory above the next GC goal within seconds, and the goal follows the live data.
+// When the tails are flushed, gigabytes return to the OS, only to be faulted in again a moment
+// later. A virtual machine passes such memory on to its host; where that stalls the disk, every
+// fsync waits.
 //
-// So GOGC is set anew after each collection: it makes the goal what the largest heap so
-// far needed, less what has been given back since.
+// The keeper therefore sets GOGC after each collection, so that the goal is the peak so far minus
+// what has been released since.
 type keeper struct {
-	percent int           // GOGC at least
-	step    uint64        // given back at a time
+	percent int           // minimum GOGC
+	step    uint64        // bytes released at a time
 	after   time.Duration // without a collection
-	limit   int64         // of all memory, unless more is in use; 0 for none
+	limit   int64         // memory limit, raised if the live data needs more; 0 for none
 
 	collected chan struct{}
 	quit      chan struct{}
@@ -51,24 +51,24 @@ func keep(percent int, step uint64, after time.Duration, limit int64) *keeper {
 	return k
 }
 
-// stop ends the goroutine. GOGC stays as it is.
+// stop stops the goroutine and leaves GOGC as it is.
 func (k *keeper) stop() {
 	close(k.quit)
 	<-k.ended
 }
 
-// marker is garbage from the beginning. It is too large to share its memory with other
-// objects, which would keep it.
+// marker is allocated as garbage. It is too large to share an allocation with other objects, which
+// would keep it alive.
 type marker [64]byte
 
-// await reports the next collection, and all after it.
+// await signals the next collection and all later ones.
 func (k *keeper) await() {
 	runtime.AddCleanup(new(marker), func(k *keeper) {
 		select {
 		case <-k.quit:
 			return
 		case k.collected <- struct{}{}:
-		default: // one is still to be looked at, which will do for both
+		default: // a pending signal covers this collection too
 		}
 		k.await()
 	}, k)
@@ -86,7 +86,7 @@ func (k *keeper) run() {
 		{Name: "/memory/classes/heap/unused:bytes"},
 		{Name: "/memory/classes/heap/free:bytes"},
 	}
-	kept := uint64(0) // the goal, at least
+	kept := uint64(0) // minimum GC goal
 	for {
 		select {
 		case <-k.quit:
@@ -99,7 +99,7 @@ func (k *keeper) run() {
 		metrics.Read(sample)
 		live := sample[0].Value.Uint64()
 		if k.limit > 0 {
-			others := sample[1].Value.Uint64() // stacks and what Go itself needs
+			others := sample[1].Value.Uint64() // stacks and runtime structures
 			for _, heap := range sample[2:] {
 				others -= min(others, heap.Value.Uint64())
 			}
@@ -114,10 +114,10 @@ func (k *keeper) run() {
 	}
 }
 
-// collect has Go give back what exceeds the goal that is set next: it only looks after a
-// collection. Of that goal it keeps the share that the heap had reached of the last one,
-// so that has to be low. Go's own collections, two minutes after the last one, have a
-// high goal, and would empty a large heap that is hardly used.
+// collect makes Go release the memory above the goal that is set next, which it does only after a
+// collection. Go keeps the same share of the new goal that the heap had reached of the previous
+// one, so the previous goal must be low. Go's periodic collection, after two minutes, has a high
+// goal and would empty a large idle heap.
 func collect() {
 	debug.SetGCPercent(reachedPercent)
 	runtime.GC()

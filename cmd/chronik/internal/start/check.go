@@ -16,8 +16,8 @@ import (
 	"chronik/protocol/text"
 )
 
-// check prints the settings that a node would start with, and what is wrong with them: loadErr,
-// what is found when they are put together, or else files and ports that a node would miss. Nothing is started.
+// check prints the settings that a node would start with, and all problems: loadErr and validation
+// errors, or else unusable files and ports. It starts nothing.
 func (s *settings) check(cmd *cobra.Command, from *origins, loadErr error) error {
 	cfg, err := s.brokerConfig(io.Discard)
 	s.print(cmd, from, effective(&cfg))
@@ -37,7 +37,7 @@ func (s *settings) check(cmd *cobra.Command, from *origins, loadErr error) error
 	}
 	wrong := errors.Join(loadErr, err)
 	all := wrong
-	if wrong == nil { // else it would be told twice
+	if wrong == nil { // otherwise the same problem would be reported twice
 		secureErr := s.checkSecure(&cfg)
 		all = errors.Join(secureErr, explainResources(broker.Check(cfg)))
 	}
@@ -56,7 +56,7 @@ func (s *settings) check(cmd *cobra.Command, from *origins, loadErr error) error
 	return err
 }
 
-// print prints all settings. chosen are values of those that were not given.
+// print prints all settings. chosen has the effective values of those that were not given.
 func (s *settings) print(cmd *cobra.Command, from *origins, chosen map[string]string) {
 	w := cli.NewTable(cmd.OutOrStdout(), "setting", "value", "from")
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {

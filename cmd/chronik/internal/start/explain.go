@@ -14,9 +14,8 @@ import (
 	"chronik/internal/machine"
 )
 
-// explainResources names the flags that ask for what this machine does not give: a directory, or
-// an address, with the process that has it. Other errors, with which they may be joined, stay as
-// they are.
+// explainResources adds the responsible flag and the next step to errors about the data directory
+// or a port. Other errors, which may be joined with them, stay unchanged.
 func explainResources(err error) error {
 	if several, ok := err.(interface{ Unwrap() []error }); ok {
 		var all []error
@@ -43,7 +42,7 @@ func explainResources(err error) error {
 	if splitErr != nil || !errors.Is(err, syscall.EADDRINUSE) {
 		return cli.Usagef("%s %s: %w", setting, refused.Addr, refused.Err)
 	}
-	return fmt.Errorf("%s %s: port %s is taken by %s; choose another one, or 0 for any that is free", setting, refused.Addr, port, ownerOf(port))
+	return fmt.Errorf("%s %s: port %s is taken by %s; choose another one, or 0 for a free port", setting, refused.Addr, port, ownerOf(port))
 }
 
 // isTransient reports whether an address failed for a reason that can pass: the machine does not have
@@ -56,7 +55,7 @@ func isTransient(err error) bool {
 	return errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.ENODEV)
 }
 
-// ownerOf says who listens at a port of this machine, as far as the system tells.
+// ownerOf describes the process that listens on a local port, as far as the system reveals it.
 func ownerOf(port string) string {
 	var owners []string
 	for _, pid := range machine.Listeners([]string{net.JoinHostPort("127.0.0.1", port)}) {
@@ -71,14 +70,14 @@ func ownerOf(port string) string {
 	return "another process (" + strings.Join(owners, "; ") + ")"
 }
 
-// explainDir says what is wrong with a data directory, and what to do.
+// explainDir returns the cause and the next step for an unusable data directory.
 func explainDir(e *broker.DirError) error {
 	why := e.Err
 	if errno, ok := errors.AsType[syscall.Errno](e.Err); ok {
-		why = errno // the system call and the path say nothing more
+		why = errno // the system call and the path add nothing
 	}
 	if errors.Is(e.Err, fs.ErrPermission) {
-		return cli.Usagef("data directory %s: %w; give this user the right to write there, or choose another one with --data-dir", e.Dir, why)
+		return cli.Usagef("data directory %s: %w; give this user write permission, or choose another one with --data-dir", e.Dir, why)
 	}
 	return cli.Usagef("data directory %s: %w; choose another one with --data-dir", e.Dir, why)
 }

@@ -12,7 +12,7 @@ import (
 	"chronik/protocol/text"
 )
 
-// showMessage keeps a log line's message from being obeyed; its fields are quoted anyway.
+// showMessage escapes terminal control characters in a log message. Fields are quoted anyway.
 func showMessage(line map[string]any) error {
 	if message, ok := line[zerolog.MessageFieldName].(string); ok {
 		line[zerolog.MessageFieldName] = text.Show(message)
@@ -37,17 +37,17 @@ func newLogger(level, format string, stream io.Writer) (zerolog.Logger, error) {
 	logger := zerolog.New(shortTexts{out}).Level(l).With().Timestamp().Logger()
 	if r, ok := stream.(*relay); ok {
 		r.onLoss(func(lost int) {
-			logger.Warn().Int("lines", lost).Msg("log lines were dropped, because nobody read the log")
+			logger.Warn().Int("lines", lost).Msg("log lines were dropped because the log's reader was blocked")
 		})
 	}
 	return logger, nil
 }
 
-// logTextMax is the longest text in a log line, in bytes. Much of what is logged comes from
-// clients, whose names may have megabytes.
+// logTextMax is the maximum size of a string in a log line. Many logged strings come from clients
+// and can be megabytes long.
 const logTextMax = 16 << 10
 
-// shortTexts passes on log lines, which are JSON, with long texts cut.
+// shortTexts truncates long strings in JSON log lines.
 type shortTexts struct{ out io.Writer }
 
 // Write implements io.Writer.
@@ -82,8 +82,8 @@ func cutTexts(line []byte) []byte {
 	return out
 }
 
-// textEnd returns where a JSON string ends that begins at a position, and where to cut it:
-// between two characters.
+// textEnd returns the end of the JSON string that starts at begin, and the character boundary at
+// which to truncate it.
 func textEnd(line []byte, begin int) (end, cut int) {
 	cut = begin
 	for end = begin; end < len(line) && line[end] != '"'; {

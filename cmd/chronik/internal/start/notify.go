@@ -7,15 +7,15 @@ import (
 	"chronik/actors/broker"
 )
 
-// tell is notify for a node. One that a service manager does not hear works all the same.
+// notifyState calls notify and logs a failure, which does not affect the node.
 func notifyState(cfg broker.Config, state string) {
 	if err := notify(state); err != nil {
-		cfg.Logger.Warn().Err(err).Msg("the service manager cannot be told how the node gets on")
+		cfg.Logger.Warn().Err(err).Msg("cannot notify the service manager")
 	}
 }
 
-// notify tells the service manager that started the program how it gets on, as
-// sd_notify(3) does. Without one it does nothing.
+// notify sends a state to the service manager, as sd_notify(3) does. Without a service manager it
+// does nothing.
 func notify(state string) error {
 	socket := os.Getenv("NOTIFY_SOCKET")
 	if socket == "" {

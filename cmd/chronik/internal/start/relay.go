@@ -8,27 +8,27 @@ import (
 )
 
 const (
-	// relayBytes is how much may wait for who reads what a node prints.
+	// relayBytes limits the output that is buffered for a slow reader.
 	relayBytes = 1 << 20
-	// relayFlushTimeout is how long the end of a node waits for them.
+	// relayFlushTimeout is how long process exit waits for that reader.
 	relayFlushTimeout = time.Second
 )
 
-// relay writes to a stream from a goroutine of its own. Who reads a node's log may hang, which
-// must hold up neither its actors nor its end: lines that do not fit meanwhile are dropped and
-// counted.
+// relay writes to a stream from its own goroutine, so that a blocked log reader delays neither the
+// actors nor shutdown. Lines that do not fit into the buffer are dropped and counted.
 type relay struct {
 	stream io.Writer
-	wake   chan struct{} // closed by end
+	wake   chan struct{} // closed by End
 	ended  chan struct{}
 
 	mu      sync.Mutex
 	waiting []byte
 	lost    int
-	report  func(lost int) // of lines, once who reads goes on; may be nil
+	report  func(lost int) // called with the number of dropped lines when writing resumes; may be nil
 	over    bool
 }
 
+// NewRelay returns a writer to stream that never blocks. Call End before the process exits.
 func NewRelay(stream io.Writer) *relay {
 	r := &relay{stream: stream, wake: make(chan struct{}, 1), ended: make(chan struct{})}
 	go r.run()
@@ -60,7 +60,7 @@ func (r *relay) run() {
 		lost, report := r.lost, r.report
 		r.lost = 0
 		r.mu.Unlock()
-		for line := range bytes.Lines(writing) { // one at a time: others may write to the same pipe
+		for line := range bytes.Lines(writing) { // line by line, because other processes may share the pipe
 			r.stream.Write(line) //nolint:errcheck // nobody reads it
 		}
 		if lost > 0 && report != nil {
@@ -69,14 +69,14 @@ func (r *relay) run() {
 	}
 }
 
-// onLoss has lines that were dropped reported.
+// onLoss sets the function that reports dropped lines.
 func (r *relay) onLoss(report func(lost int)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.report = report
 }
 
-// End waits until all is written, or not any longer. What comes later is dropped.
+// End waits up to relayFlushTimeout for the buffer to be written. Later writes are dropped.
 func (r *relay) End() {
 	r.mu.Lock()
 	r.over = true

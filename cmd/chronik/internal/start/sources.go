@@ -19,22 +19,21 @@ import (
 // clientVariables are read by client commands; start ignores them.
 var clientVariables = []string{cli.EnvPrefix + "BOOTSTRAP", cli.EnvPrefix + "ADMIN", cli.EnvPrefix + "ADMIN_PLAINTEXT", cli.EnvPrefix + "COMMAND_CONFIG", cli.EnvPrefix + "PROFILE", cli.EnvPrefix + "SASL_PASSWORD", cli.EnvPrefix + "OAUTH_TOKEN", cli.EnvPrefix + "OAUTH_TOKEN_FILE"}
 
-// origins says where the settings of start come from.
+// origins records the source of each setting.
 type origins struct {
-	from map[string]string // by flag; what is not in it has its default
-	// unknown are CHRONIK_ variables that are no settings. An environment may hold some of
-	// other origin, so they are no error.
+	from map[string]string // by flag; absent for defaults
+	// unknown lists the CHRONIK_ variables that match no setting. They are not errors, because
+	// other software may set them.
 	unknown []string
 	meant   map[string]string // the nearest known variable, for some of them
 	hints   map[string]string // for those that are named after a Kafka setting
 }
 
-// given is a setting's text, and where it stands.
+// given is the text of a setting with its source.
 type given struct{ value, source string }
 
-// load sets the flags that the command line does not give from the variables in environ
-// (NAME=VALUE) and the file that --config or CHRONIK_CONFIG names, in this order. The error
-// tells of every value that cannot be.
+// load sets the flags that the command line omits: from the variables in environ (NAME=VALUE), or
+// else from the file that --config or CHRONIK_CONFIG names. The error lists every invalid value.
 func load(flags *pflag.FlagSet, environ []string) (*origins, error) {
 	o := &origins{from: make(map[string]string), meant: make(map[string]string), hints: make(map[string]string)}
 	variables, variablesErr := o.variables(flags, environ)
@@ -69,8 +68,8 @@ func load(flags *pflag.FlagSet, environ []string) (*origins, error) {
 	return o, nil
 }
 
-// variables returns the settings in environ by flag. An empty one is none: that is how
-// compose files pass what is not set.
+// variables returns the settings in environ by flag. It skips empty variables, which is how Compose
+// files pass unset ones, and rejects Kafka's names for settable values.
 func (o *origins) variables(flags *pflag.FlagSet, environ []string) (map[string]given, error) {
 	out := make(map[string]given)
 	var errs []error
@@ -105,12 +104,12 @@ func variableOf(flag string) string {
 	return cli.EnvPrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// isSetting tells if key names one of start's settings.
+// isSetting reports whether key names one of start's settings.
 func isSetting(flags *pflag.FlagSet, key string) bool {
 	return key != "help" && key != "check" && flags.Lookup(key) != nil
 }
 
-// nearestSetting returns the setting that somebody may have meant by key.
+// nearestSetting returns the setting of which key may be a misspelling.
 func nearestSetting(flags *pflag.FlagSet, key string) string {
 	var names []string
 	flags.VisitAll(func(f *pflag.Flag) {
@@ -121,9 +120,8 @@ func nearestSetting(flags *pflag.FlagSet, key string) string {
 	return text.Nearest(strings.ReplaceAll(key, "_", "-"), names)
 }
 
-// loadFile reads a config file; none is empty. What YAML would take for a number or a date
-// stays the text that it is on the command line and in a variable: rack 010 is not rack 8. A
-// key without a value is not given.
+// loadFile reads the configuration file, if path is not empty. Values stay text even if YAML would
+// read a number or a date: rack 010 is not rack 8. A key without a value is skipped.
 func loadFile(flags *pflag.FlagSet, path string) (map[string]given, error) {
 	if path == "" {
 		return nil, nil
@@ -163,20 +161,20 @@ func loadFile(flags *pflag.FlagSet, path string) (map[string]given, error) {
 	return values, errors.Join(errs...)
 }
 
-// isOtherType tells if a file is YAML, but not of keys and values.
+// isOtherType reports whether err means that a file is YAML but not a mapping.
 func isOtherType(err error) bool {
 	_, ok := errors.AsType[*yaml.TypeError](err)
 	return ok
 }
 
-// oneDocument reads the keys of a YAML file. A second document in it would have no effect, so
-// it is refused.
+// oneDocument reads the keys of a YAML file. It rejects a second document, which would have no
+// effect.
 func oneDocument(raw []byte) (map[string]yaml.Node, error) {
 	d := yaml.NewDecoder(bytes.NewReader(raw))
 	var nodes map[string]yaml.Node
 	switch err := d.Decode(&nodes); {
 	case err == nil, errors.Is(err, io.EOF):
-	case isOtherType(err): // its own message quotes the file, which may be one of passwords
+	case isOtherType(err): // the library's message quotes the file, which may contain passwords
 		return nil, errors.New("it does not consist of settings like 'data-dir: /var/lib/chronik'; the file must be YAML, not Kafka's server.properties format")
 	default:
 		return nil, err
@@ -190,11 +188,11 @@ func oneDocument(raw []byte) (map[string]yaml.Node, error) {
 	case len(more.Content) == 1 && more.Content[0].Tag == "!!null":
 		return nodes, nil
 	}
-	return nil, fmt.Errorf("line %d: a second document begins after ---: put all settings into one", more.Line)
+	return nil, fmt.Errorf("line %d: a second document begins after ---: put all settings into one document", more.Line)
 }
 
-// valuesOf returns a value, or those of a list, as they are written; none if it is empty. ok is
-// false if it is anything else.
+// valuesOf returns the literal text of a scalar or of the items of a list, and nothing for null. ok
+// is false for any other node.
 func valuesOf(node *yaml.Node) (words []string, ok bool) {
 	switch node.Kind {
 	case yaml.AliasNode:

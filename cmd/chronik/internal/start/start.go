@@ -21,39 +21,37 @@ import (
 	"chronik/wal"
 )
 
-const startHelp = `Run a node until SIGTERM or SIGINT stops it cleanly; a second signal ends it at
-once.
+const startHelp = `Run a node. SIGTERM or SIGINT shuts it down gracefully; a second signal exits
+immediately.
 
-Every flag can also be given as a variable (CHRONIK_KAFKA_ADDR for --kafka-addr)
-or in a YAML file named by --config, whose keys are the flags' names. A flag wins
-over a variable, a variable over the file. A key that is not known is an error.
---check prints the settings that come of it, and starts nothing.
+Every flag can also be set as an environment variable (CHRONIK_KAFKA_ADDR for
+--kafka-addr) or as a key (kafka-addr) in the YAML file of --config. A flag
+overrides a variable, and a variable overrides the file. An unknown key is an
+error. --check prints the resulting settings and starts nothing.
 
-When the node serves Kafka clients, it prints one line to stdout with its real
-addresses; port 0 picks a free one. It may still be catching up then: wait for that
+When the node serves Kafka clients, it prints one line with its bound addresses
+to stdout; port 0 picks a free port. It may still be catching up: wait for that
 with 'chronik doctor ready'. The log goes to stderr.
 
   chronik ready kafka=127.0.0.1:9092 admin=127.0.0.1:9644 raft=127.0.0.1:9192
       gossip=127.0.0.1:9193 cluster_id=… node_id=1 took=60ms
 
-Go's GOMEMLIMIT is set from --memory, and GOGC to 50 or more: after a burst the
-node keeps its memory and gives back 200 MB a minute. Either variable, if it is
-given, takes the place of that.
+Without --join, a new node forms a single-node cluster. To form a cluster of three,
+start each node with --expect 3 and with --join set to the gossip address of any of
+them. Later nodes need only --join. If --join names another machine, the Kafka, Raft
+and gossip addresses default to the local address that reaches it, not 127.0.0.1.
+A new node joins only a cluster that it finds through --join, and never one with a
+different --cluster-name. Once a node is a member, --expect has no effect.
 
-A node forms a cluster of its own unless it is told of others. Three nodes that
-form one together are started with --expect 3 and with --join naming the gossip
-address of any of them; nodes started later need --join alone. If that is on
-another machine, addresses that are not given are those on the way there, not
-127.0.0.1. A new node joins only a cluster that its --join leads to, and none
-with a different --cluster-name. A node that is a member of a cluster stays one:
---expect then has no effect.
+The node derives GOMEMLIMIT from --memory and keeps GOGC at 50 or more: after a
+burst, it releases memory at 200 MB a minute. Set either variable to override this.
 
-SIGHUP reads --gossip-keys and all files of certificates again, and does nothing
-else. To change a gossip key without a pause, add the new one as the last line on all
-nodes, then make it the first, then remove the old one.
+SIGHUP reloads --gossip-keys and all certificate files, and nothing else. To rotate
+a gossip key without downtime, append the new key on all nodes, then move it to the
+first line, then remove the old key.
 
-Exit codes: 0 stopped cleanly, 1 failed, 2 wrong usage, 74 the storage failed
-(damaged data, or a disk that did not write or did not answer).`
+Exit codes: 0 graceful shutdown, 1 failure, 2 usage error, 74 storage failure
+(corrupt data, or a disk that failed or hung).`
 
 // Command returns the start command. With --chaos, the node kills or pauses itself through process.
 func Command(process chaos.Process) *cobra.Command {
@@ -71,8 +69,7 @@ func Command(process chaos.Process) *cobra.Command {
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			begin := time.Now()
-			// Who reads the log may go, as a log collector that starts again: a node is not to
-			// die of its next line.
+			// A log collector may restart. The next log line must not kill the node.
 			signal.Ignore(syscall.SIGPIPE)
 			from, err := load(cmd.Flags(), os.Environ())
 			s.keepSecured(from)
@@ -94,7 +91,7 @@ func Command(process chaos.Process) *cobra.Command {
 				} else if hint := from.hints[name]; hint != "" {
 					line = line.Str("hint", hint)
 				}
-				line.Msg("variable is not known and has no effect")
+				line.Msg("ignoring unknown environment variable")
 			}
 			return withFailureMarker(cmd.Context(), s.failureMarker, &cfg.Logger, func() error {
 				return s.serveSecured(cmd.Context(), cfg, cmd.OutOrStdout(), begin)
@@ -103,7 +100,7 @@ func Command(process chaos.Process) *cobra.Command {
 	}
 	s.add(cmd.Flags())
 	cmd.SetFlagErrorFunc(flagError)
-	cmd.Flags().BoolVar(&check, "check", false, "start nothing: print all settings, where each comes from, and what is wrong")
+	cmd.Flags().BoolVar(&check, "check", false, "print every setting with its source, report all problems and exit without starting")
 	return cmd
 }
 
@@ -112,7 +109,7 @@ func serve(ctx context.Context, cfg broker.Config, out io.Writer, begin time.Tim
 	defer heap.SetUp(cfg.MemoryBytes)()
 	signals, end := cli.StopSignals()
 	defer end()
-	// From the beginning, and without keys too: no node is to end by it.
+	// Handle SIGHUP from the start, even without key files, so that it never kills the node.
 	reload := make(chan os.Signal, 1)
 	signal.Notify(reload, syscall.SIGHUP)
 	defer signal.Stop(reload)
@@ -122,16 +119,15 @@ func serve(ctx context.Context, cfg broker.Config, out io.Writer, begin time.Tim
 		if !errors.Is(err, broker.ErrSuperseded) {
 			return err
 		}
-		cfg.Logger.Warn().Err(err).Msg("this node starts again")
+		cfg.Logger.Warn().Err(err).Msg("restarting the node")
 		begin = time.Now()
 	}
 }
 
-// serveOnce is serve until the node must start again, which is
-// broker.ErrSuperseded.
+// serveOnce runs a node once. It returns broker.ErrSuperseded if the node must be restarted.
 func serveOnce(ctx context.Context, cfg broker.Config, out io.Writer, signals <-chan os.Signal, begin time.Time) error {
 	cfg.OnAnswering = func(a broker.Addrs) {
-		notifyState(cfg, "READY=1\nSTATUS=waiting for the cluster, http://"+a.Admin+"/ready says for what")
+		notifyState(cfg, "READY=1\nSTATUS=waiting for the cluster, http://"+a.Admin+"/ready has the reason")
 	}
 	b, err := startBroker(ctx, cfg, signals)
 	if err != nil || b == nil {
@@ -156,17 +152,17 @@ func serveOnce(ctx context.Context, cfg broker.Config, out io.Writer, signals <-
 	select {
 	case err := <-closed:
 		if err != nil {
-			return fmt.Errorf("the node did not stop cleanly, nothing acknowledged is lost: %w", err)
+			return fmt.Errorf("graceful shutdown failed; no acknowledged data is lost: %w", err)
 		}
 		return nil
 	case err := <-b.Fatal():
 		return fatal(err)
 	case <-signals:
-		return errors.New("ended at once by a second signal")
+		return errors.New("shutdown aborted by a second signal")
 	}
 }
 
-// untilStopped waits for a signal to stop, which is nil, or for what ends the node.
+// untilStopped returns nil after a stop signal, or the node's fatal error.
 func untilStopped(b *broker.Broker, cfg broker.Config, signals <-chan os.Signal) error {
 	select {
 	case s := <-signals:
@@ -177,7 +173,7 @@ func untilStopped(b *broker.Broker, cfg broker.Config, signals <-chan os.Signal)
 	}
 }
 
-// startBroker starts a node. A signal meanwhile gives up: both results are nil.
+// startBroker starts a node. A signal aborts the startup; both results are then nil.
 func startBroker(ctx context.Context, cfg broker.Config, signals <-chan os.Signal) (*broker.Broker, error) {
 	type started struct {
 		b   *broker.Broker
@@ -194,7 +190,7 @@ func startBroker(ctx context.Context, cfg broker.Config, signals <-chan os.Signa
 	case r := <-result:
 		return r.b, r.err
 	case s := <-signals:
-		cfg.Logger.Info().Stringer("signal", s).Msg("stopping before the start was complete")
+		cfg.Logger.Info().Stringer("signal", s).Msg("stopping during startup")
 		cancel()
 	}
 	select {
@@ -204,7 +200,7 @@ func startBroker(ctx context.Context, cfg broker.Config, signals <-chan os.Signa
 		}
 		return nil, nil
 	case <-signals:
-		return nil, errors.New("ended at once by a second signal")
+		return nil, errors.New("shutdown aborted by a second signal")
 	}
 }
 
@@ -225,8 +221,8 @@ func startError(cfg broker.Config, err error) error {
 	return explainResources(err)
 }
 
-// fatal tells a node that its cluster does not want, or that a bug has stopped, from
-// one with a bad disk.
+// fatal treats a fatal error as a storage failure, unless the cluster rejected the node or a bug
+// stopped it.
 func fatal(err error) error {
 	if errors.Is(err, broker.ErrRemoved) || errors.Is(err, broker.ErrSuperseded) || errors.Is(err, broker.ErrNameTaken) ||
 		errors.Is(err, broker.ErrActorGaveUp) || broker.IsNewer(err) {

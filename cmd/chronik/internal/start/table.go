@@ -42,8 +42,8 @@ func (s *settings) rows() []setting { //nolint:funlen // a table
 
 		{name: "kafka-addr", subject: "Kafka listener", field: &c.KafkaAddr, help: "`address` to listen on for Kafka clients", auto: "127.0.0.1:9092; with a remote --join, the local address that reaches it"},
 		{name: "advertise-kafka-addr", subject: "Kafka listener", field: &c.AdvertiseKafkaAddr, help: "`address` advertised to Kafka clients; port 0 means the bound port", auto: "--kafka-addr"},
-		{name: "listeners", subject: "Kafka listener", field: &s.listeners, kafka: "listeners", help: "named listeners for Kafka clients, `NAME://HOST:PORT,...`; replaces --kafka-addr"},
-		{name: "advertised-listeners", subject: "Kafka listener", field: &s.advertisedListeners, kafka: "advertised.listeners", help: "addresses advertised to the clients of --listeners, `NAME://HOST:PORT,...`"},
+		{name: "listeners", subject: "Kafka listener", field: &s.listeners, kafka: "listeners", help: "named listeners for Kafka clients as `NAME://HOST:PORT,...` in place of --kafka-addr"},
+		{name: "advertised-listeners", subject: "Kafka listener", field: &s.advertisedListeners, kafka: "advertised.listeners", help: "addresses advertised to the clients of --listeners as `NAME://HOST:PORT,...`"},
 		{name: "listener-protocols", subject: "Kafka listener", field: &s.listenerProtocols, kafka: "listener.security.protocol.map", help: "`NAME:PROTOCOL,...` for listeners that are not named after their protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"},
 		{name: "replica-selector", subject: "Kafka listener", field: &c.ReplicaSelector, kafka: "replica.selector.class", help: "`policy` for consumers that set client.rack: rack-aware reads from an in-sync replica in that rack, leader from the leader"},
 
@@ -86,7 +86,7 @@ func (s *settings) rows() []setting { //nolint:funlen // a table
 		{name: tokenFlag, subject: "Security", field: &s.secureToken, help: "`token` from 'chronik secure invite' with which a new node fetches the cluster's CA and keys and joins it"},
 		{name: "sasl-mechanisms", subject: "Security", field: &c.Login.Mechanisms, kafka: "sasl.enabled.mechanisms", help: "`names` of the mechanisms that SASL listeners offer", auto: "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512, and OAUTHBEARER with --oauth-jwks"},
 		{name: "sasl-lifetime", subject: "Security", field: &c.Login.Lifetime, kafka: "connections.max.reauth.ms", help: "how long a SASL session lasts until the client must re-authenticate", auto: "unlimited, or until its token expires"},
-		{name: "super-users", subject: "Security", field: &s.superUsers, kafka: "super.users", help: "principals with all permissions, `User:NAME;...`; all others then need ACLs on every node, see 'chronik acl policy'", auto: "the cluster's policy"},
+		{name: "super-users", subject: "Security", field: &s.superUsers, kafka: "super.users", help: "principals with all permissions as `User:NAME;...` (separated by semicolons); all others then need ACLs on every node, see 'chronik acl policy'", auto: "the cluster's policy"},
 		{name: "allow-everyone-if-no-acl-found", subject: "Security", field: &c.AllowEveryoneIfNoACLFound, kafka: "allow.everyone.if.no.acl.found", help: "where ACLs are enforced, give every principal full access to resources that have no ACL"},
 		{name: "gossip-keys", subject: "Security", field: &c.GossipKeys, help: "`file` with base64 AES keys, one per line; the first encrypts gossip, all decrypt it"},
 

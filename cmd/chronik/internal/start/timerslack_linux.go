@@ -10,20 +10,19 @@ import (
 )
 
 const (
-	// timerSlack is how late the system may wake a thread of a node that sleeps for a
-	// time. Go's monitor thread (sysmon) looks every 20 µs for threads that wait in system
-	// calls, which a node that calls fsync always has. That wakes an idle processor 8,000
-	// times a second, and a virtual one is paid for each time. The longer it sleeps, the
-	// later goroutines get the place of a thread that waits for the disk.
+	// timerSlack is how late the kernel may wake a sleeping thread. Go's monitor thread (sysmon)
+	// polls every 20 µs while threads are in system calls, which is always the case with fsync.
+	// That wakes an idle CPU 8,000 times a second, which is costly on a virtual machine. More slack
+	// delays the handoff of goroutines from a thread that waits for the disk.
 	timerSlack = 300 * time.Microsecond
-	// relaxed is the variable that tells the program that it has been started again.
+	// relaxed is the environment variable that marks the re-executed process.
 	relaxed = "TIMERS_RELAXED"
 )
 
-// RelaxTimers sets timerSlack for all threads of this process. Threads inherit it, but Go's
-// monitor is there before main, and only a privileged process may change other threads. So
-// it has the program start again in the same process, which keeps the slack of the thread
-// that does so (prctl(2)). Where that is impossible the program goes on as it is.
+// RelaxTimers sets timerSlack for all threads of this process. Threads inherit the slack, but
+// sysmon starts before main, and only a privileged process may change other threads. So it
+// re-executes the binary, which keeps the calling thread's slack (prctl(2)). If that fails, the
+// process continues unchanged.
 func RelaxTimers() {
 	if os.Getenv(relaxed) != "" {
 		_ = os.Unsetenv(relaxed)

@@ -2,4 +2,5 @@
 
 package start
 
+// RelaxTimers does nothing: only Linux has timer slack.
 func RelaxTimers() {}

@@ -129,7 +129,7 @@ type TB interface {
 }
 
 // testTimeout bounds the start and the shutdown of a test node, allowing for a busy machine.
-const testPatience = time.Minute
+const testTimeout = time.Minute
 
 // StartTest starts a node on free ports with a temporary data directory. Test cleanup closes the
 // node and removes the directory. Warnings and errors go to the test's log. The node has the
@@ -188,14 +188,14 @@ func testOptions(t TB, options []Option) []Option {
 	return append([]Option{Dir(dir), Logger(log), Config(func(c *broker.Config) {
 		c.DataShardsPerNode, c.MemoryBytes = 1, broker.MinMemoryBytes
 		c.GroupRebalanceDelay = -1
-		c.ShutdownTimeout = testPatience
+		c.ShutdownTimeout = testTimeout
 	})}, options...)
 }
 
 // startAll starts nodes concurrently, because they may wait for each other. If one fails, it closes
 // all.
 func startAll(each [][]Option) ([]*Node, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), testPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	nodes, errs := make([]*Node, len(each)), make([]error, len(each))
 	var wg sync.WaitGroup

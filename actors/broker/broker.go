@@ -54,8 +54,8 @@ type Broker struct {
 	chaos   seams
 	memory  doctor.Memory // see memoryFacts
 
-	giveUp context.CancelCauseFunc // aborts the startup
-	fatal  chan error
+	abortStart context.CancelCauseFunc // aborts the startup
+	fatal      chan error
 }
 
 // servers are the node's listeners.
@@ -94,8 +94,8 @@ func Start(ctx context.Context, cfg Config) (*Broker, error) {
 func startOnce(ctx context.Context, cfg Config) (*Broker, error) {
 	b := &Broker{cfg: cfg, log: cfg.Logger, registry: prometheus.NewRegistry(), fatal: make(chan error, 1)}
 	b.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	ctx, b.giveUp = context.WithCancelCause(ctx)
-	defer b.giveUp(nil)
+	ctx, b.abortStart = context.WithCancelCause(ctx)
+	defer b.abortStart(nil)
 	b.openSeams()
 	b.node = node.New(b.ports(), b.settings())
 	if err := b.startUnlessHalted(ctx); err != nil {
@@ -188,7 +188,7 @@ func (b *Broker) start(ctx context.Context) (err error) {
 		return err
 	}
 	b.serveKafka()
-	b.tellOpen()
+	b.logUnauthenticated()
 	b.node.Serve()
 	return nil
 }
@@ -196,7 +196,7 @@ func (b *Broker) start(ctx context.Context) (err error) {
 // ended reports a fatal error to the broker's owner and aborts a startup in progress.
 func (b *Broker) ended(err error) {
 	b.fatal <- err
-	b.giveUp(err)
+	b.abortStart(err)
 }
 
 // Fatal delivers the error that stops the node from running: [ErrRemoved], [ErrSuperseded],

@@ -31,7 +31,7 @@ func openCertificates(cfg *Config) (c certificates, err error) {
 }
 
 // serverTLS is the TLS files of one server, with their names in messages and metrics.
-type shown struct {
+type serverTLS struct {
 	*certs.Store
 	to        string // the server's clients
 	subsystem string // of its metric
@@ -40,8 +40,8 @@ type shown struct {
 }
 
 // all returns the servers that use TLS.
-func (c *certificates) all() (out []shown) {
-	for _, s := range []shown{
+func (c *certificates) all() (out []serverTLS) {
+	for _, s := range []serverTLS{
 		{c.clients, "Kafka clients", "conn", "--kafka-tls", "--kafka-tls-client-ca"},
 		{c.admin, "operators", "admin", "--admin-tls", "--admin-tls-client-ca"},
 		{c.nodes, "other nodes", "link", "--cluster-tls", "--cluster-tls-ca"},
@@ -60,11 +60,11 @@ func (b *Broker) watchCerts(ctx context.Context) {
 			Namespace: "chronik", Subsystem: s.subsystem, Name: "certificate_expiry_timestamp_seconds",
 			Help: "Unix time at which the certificate for " + s.to + ", or one of its intermediates, expires.",
 		}, func() float64 { return float64(s.Expires().Unix()) }))
-		b.servers.wg.Go(func() { s.Watch(ctx, func(err error) { b.tellCert(s, err) }) })
+		b.servers.wg.Go(func() { s.Watch(ctx, func(err error) { b.logReload(s, err) }) })
 	}
 }
 
-func (b *Broker) tellCert(s shown, err error) {
+func (b *Broker) logReload(s serverTLS, err error) {
 	if err != nil {
 		b.log.Error().Err(err).Msg("a TLS file for " + s.to + " cannot be used; its previous contents stay in force")
 		return
@@ -123,7 +123,7 @@ func (b *Broker) ReloadFiles() error {
 	for _, s := range b.certs.all() {
 		changed, err := s.Reload()
 		if changed {
-			b.tellCert(s, nil)
+			b.logReload(s, nil)
 		}
 		errs = append(errs, err)
 	}

@@ -239,12 +239,12 @@ func heldBytes(memory int64) int64 { return memory * 2 / 3 }
 // EnsureDefaults replaces zero values by their defaults. Some fields stay zero: the component that
 // uses them applies the default.
 func (c *Config) EnsureDefaults() {
-	setString(&c.DataDir, "./chronik-data")
-	setString(&c.KafkaAddr, "127.0.0.1:9092")
-	setString(&c.AdminAddr, "127.0.0.1:9644")
-	setString(&c.RaftAddr, "127.0.0.1:9192")
-	setString(&c.GossipAddr, "127.0.0.1:9193")
-	setString(&c.ReplicaSelector, SelectRackAware)
+	c.DataDir = cmp.Or(c.DataDir, "./chronik-data")
+	c.KafkaAddr = cmp.Or(c.KafkaAddr, "127.0.0.1:9092")
+	c.AdminAddr = cmp.Or(c.AdminAddr, "127.0.0.1:9644")
+	c.RaftAddr = cmp.Or(c.RaftAddr, "127.0.0.1:9192")
+	c.GossipAddr = cmp.Or(c.GossipAddr, "127.0.0.1:9193")
+	c.ReplicaSelector = cmp.Or(c.ReplicaSelector, SelectRackAware)
 	if len(c.Listeners) == 0 {
 		c.Listeners = []Listener{{Name: defaultListener, Addr: c.KafkaAddr, Advertise: c.AdvertiseKafkaAddr}}
 	}
@@ -278,18 +278,13 @@ func (c *Config) EnsureDefaults() {
 	c.RetainLogBytes = cmp.Or(c.RetainLogBytes, 64<<20)
 	c.MoveBytesPerSecond = cmp.Or(c.MoveBytesPerSecond, 64<<20)
 	c.SnapshotBytesPerSecond = cmp.Or(c.SnapshotBytesPerSecond, 32<<20)
-	c.ensureRepairDefaults()
+	c.ScrubBytesPerSecond = min(cmp.Or(c.ScrubBytesPerSecond, 8<<20), math.MaxInt32)
+	c.ScrubInterval = cmp.Or(c.ScrubInterval, 7*24*time.Hour)
 	c.ShutdownTimeout = cmp.Or(c.ShutdownTimeout, 8*time.Second)
 	c.ReplaceVoterAfter = cmp.Or(c.ReplaceVoterAfter, 5*time.Minute)
 	c.MaxLevel = cmp.Or(c.MaxLevel, metafsm.MaxLevel)
 	if c.FS == nil {
 		c.FS = vfs.OS()
-	}
-}
-
-func setString(p *string, def string) {
-	if *p == "" {
-		*p = def
 	}
 }
 
@@ -396,14 +391,4 @@ func (c *Config) validateClusterName() error {
 		return fmt.Errorf("cluster-name %q: up to 64 letters, digits, '.', '_', ':' and '-' are allowed", c.ClusterName)
 	}
 	return nil
-}
-
-// scrubRate is how fast files are read to check them.
-const scrubRate = 8 << 20
-
-// ensureRepairDefaults replaces zero values of the settings about repair.
-func (c *Config) ensureRepairDefaults() {
-	c.ScrubBytesPerSecond = cmp.Or(c.ScrubBytesPerSecond, scrubRate)
-	c.ScrubInterval = cmp.Or(c.ScrubInterval, 7*24*time.Hour)
-	c.ScrubBytesPerSecond = min(c.ScrubBytesPerSecond, math.MaxInt32)
 }

@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -54,7 +55,7 @@ func cgroupLimit(root fs.FS, none int64) int64 {
 		case parts[0] == "0" && parts[1] == "":
 			// Above memory.max the kernel kills the process; above memory.high it throttles it.
 			mount, files = "sys/fs/cgroup", []string{"memory.max", "memory.high"}
-		case hasController(parts[1], "memory"):
+		case slices.Contains(strings.Split(parts[1], ","), "memory"):
 			mount, files = "sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"}
 		default:
 			continue
@@ -71,15 +72,6 @@ func cgroupLimit(root fs.FS, none int64) int64 {
 		}
 	}
 	return limit
-}
-
-func hasController(list, name string) bool {
-	for c := range strings.SplitSeq(list, ",") {
-		if c == name {
-			return true
-		}
-	}
-	return false
 }
 
 // readLimit returns the limit in a file, or none if the file is missing or holds no positive

@@ -95,7 +95,7 @@ func listOrNone(principals []string) string {
 // know which certificates and tokens were issued, so it counts every principal that one could name.
 func (c *Config) hasUsableSuperUser(image *metafsm.Image, p *authz.Policy) bool {
 	open := slices.ContainsFunc(c.Listeners, func(l Listener) bool { return !c.authenticatesOn(&l) })
-	passwords := c.AdminAccess.Login || slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.asksForLogin() })
+	passwords := c.AdminAccess.Login || slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.usesSASL() })
 	certificates := c.KafkaTLS.ClientCA != "" || c.AdminAccess.ClientCA != ""
 	return slices.ContainsFunc(p.SuperUsers, func(principal string) bool {
 		user := strings.TrimPrefix(principal, authz.UserType)

@@ -29,7 +29,7 @@ func (b *Broker) serveAdmin() {
 		Invite: b.invite, Rotation: b.rotationStatus, Policies: policyPort{b},
 	})
 	b.servers.admin = httpapi.New(httpapi.Options{
-		Routes: routes, Names: b.ownNames(), Access: b.adminAccess(), ConnsMax: adminConnsMax(maxOpenFiles()),
+		Routes: routes, Names: b.hostNames(), Access: b.adminAccess(), ConnsMax: adminConnsMax(maxOpenFiles()),
 	}, b.servers.adminLn)
 	b.servers.wg.Go(func() {
 		if err := b.servers.admin.Serve(); err != nil {
@@ -99,11 +99,11 @@ func (b *Broker) serveKafka() {
 	gate := sasl.New(sasl.Options{Next: h, Image: b.node.Image.Load, Mechanisms: b.cfg.Login.Mechanisms, Tokens: b.tokens, Lifetime: b.cfg.Login.Lifetime, Audit: b.audit})
 	for i, ln := range b.servers.kafkaLns {
 		l, handler := &b.cfg.Listeners[i], conn.Handler(h)
-		if l.asksForLogin() {
+		if l.usesSASL() {
 			handler = gate
 		}
 		s := conn.NewServer(conn.Options{
-			Name: l.Name, TLS: b.clientTLS(l), Login: l.asksForLogin(), FrameBytesMax: b.requestBytesMax(), CutBytesMax: kafkaRequestMax,
+			Name: l.Name, TLS: b.clientTLS(l), Login: l.usesSASL(), FrameBytesMax: b.requestBytesMax(), CutBytesMax: kafkaRequestMax,
 			ConnsMax: conns, Weigh: handlers.Weigh,
 			Faults: b.chaos.conns, Logger: b.log.With().Str("component", "conn").Logger(),
 		}, ln, handler, budget, metrics)

@@ -102,7 +102,7 @@ func runDemo(ctx context.Context, dataDir string, in io.Reader, out io.Writer) (
 		return err
 	}
 	d.explain(out, time.Since(begin), dataDir == "")
-	return d.watch(ctx, running, enters(in), out)
+	return d.watch(ctx, running, inputLines(in), out)
 }
 
 // start starts the nodes and waits until all serve. They are killed when running is canceled.
@@ -242,7 +242,7 @@ func (d *demo) explain(out io.Writer, took time.Duration, temporary bool) {
 	if first := d.nodes[0]; first.ports["kafka"] != "127.0.0.1:9092" {
 		text.Fprintf(out, "  export CHRONIK_BOOTSTRAP=%s CHRONIK_ADMIN=%s\n", first.ports["kafka"], first.ports["admin"])
 	}
-	program := d.typed()
+	program := d.invocation()
 	text.Fprintf(out, `  echo hello | %[1]s produce greetings
   %[1]s consume greetings --from-beginning
   %[1]s cluster status
@@ -255,8 +255,8 @@ func (d *demo) explain(out io.Writer, took time.Duration, temporary bool) {
 	}
 }
 
-// typed returns the command with which the user runs this binary.
-func (d *demo) typed() string {
+// invocation returns the command with which the user runs this binary.
+func (d *demo) invocation() string {
 	if found, err := exec.LookPath("chronik"); err == nil && sameFile(found, d.program) {
 		return "chronik"
 	}
@@ -311,8 +311,8 @@ func (d *demo) watch(ctx, running context.Context, lines <-chan struct{}, out io
 	}
 }
 
-// enters signals each input line. Its goroutine runs until in is closed or the process exits.
-func enters(in io.Reader) <-chan struct{} {
+// inputLines signals each input line. Its goroutine runs until in is closed or the process exits.
+func inputLines(in io.Reader) <-chan struct{} {
 	lines := make(chan struct{})
 	go func() {
 		for s := bufio.NewScanner(in); s.Scan(); {

@@ -8,8 +8,6 @@ import (
 
 	"chronik/cmd/chronik/internal/access"
 	"chronik/cmd/chronik/internal/cli"
-	"chronik/cmd/chronik/internal/pki"
-	"chronik/cmd/chronik/internal/secure"
 )
 
 // bundleFiles is the JSON output of 'secure init' and 'secure rotate'.
@@ -46,21 +44,4 @@ func TestSecureRotatePrepares(t *testing.T) {
 	rotate(next.Bundle, dir).fails(t, cli.ExitFailure, "choose a new --dir")
 	rotate(initBundle(t).Bundle, dir).fails(t, cli.ExitFailure, "choose a new --dir")
 	rotate(old.Bundle, "").fails(t, cli.ExitUsage, "required")
-}
-
-// Goal: a repeated command still distrusts the old CA when --bundle has become the successor.
-func TestRepeatedRotateKnowsTheOldCA(t *testing.T) {
-	t.Parallel()
-	old, dir := initBundle(t), t.TempDir()
-	next := successorOf(t, old.Bundle, dir)
-	before, err := pki.Read(old.Bundle)
-	require.NoError(t, err)
-	after, err := pki.Read(next.Bundle)
-	require.NoError(t, err)
-	require.NoError(t, after.Write(old.Bundle))
-	s, err := (&secure.RotateFlags{Bundle: old.Bundle, Dir: dir}).Prepare()
-	require.NoError(t, err)
-	ca, err := s.OldCA()
-	require.NoError(t, err)
-	require.True(t, ca.Equal(before.CA()))
 }

@@ -34,8 +34,8 @@ replaced, and neither are other users' passwords.
 --json prints an object with user, password, bundle, authority, authorities (both CAs),
 client and librdkafka (paths of the files), and fingerprint. Progress goes to stderr.`
 
-// RotateFlags are the flags of 'chronik secure rotate'.
-type RotateFlags struct {
+// rotateFlags are the flags of 'chronik secure rotate'.
+type rotateFlags struct {
 	cli.AdminFlags
 	Bundle, Dir, bootstrap string
 	noWait                 bool
@@ -52,7 +52,7 @@ type successor struct {
 }
 
 func newSecureRotate() *cobra.Command {
-	var f RotateFlags
+	var f rotateFlags
 	cmd := &cobra.Command{
 		Use: "rotate", Short: "Replace the CA, keys and admin password of a running cluster",
 		Long: rotateHelp,
@@ -71,14 +71,14 @@ func newSecureRotate() *cobra.Command {
 	return cmd
 }
 
-func (f *RotateFlags) run(cmd *cobra.Command) error {
+func (f *rotateFlags) run(cmd *cobra.Command) error {
 	switch {
 	case f.Bundle == "" || f.Dir == "":
 		return cli.Usagef("--bundle and --dir are required: the current bundle, and a new directory for its successor")
 	case f.timeout <= 0:
 		return cli.Usagef("--timeout %v is not positive", f.timeout)
 	}
-	next, err := f.Prepare()
+	next, err := f.prepare()
 	if err != nil {
 		return err
 	}
@@ -99,9 +99,9 @@ func (f *RotateFlags) run(cmd *cobra.Command) error {
 	return nil
 }
 
-// Prepare generates the successor, or finds the one of an earlier run. It does not need the
+// prepare generates the successor, or finds the one of an earlier run. It does not need the
 // cluster, whose admin password an intruder may have changed.
-func (f *RotateFlags) Prepare() (*successor, error) {
+func (f *rotateFlags) prepare() (*successor, error) {
 	old, err := pki.Read(f.Bundle)
 	if err != nil {
 		return nil, fmt.Errorf("--bundle: %w", err)
@@ -126,11 +126,11 @@ func (f *RotateFlags) Prepare() (*successor, error) {
 }
 
 // oldClientFile returns the path of the first user's file beside the old bundle.
-func (f *RotateFlags) oldClientFile(s *successor) string {
+func (f *rotateFlags) oldClientFile(s *successor) string {
 	return filepath.Join(filepath.Dir(f.Bundle), filepath.Base(s.Client))
 }
 
-func (f *RotateFlags) generate(s *successor) error {
+func (f *rotateFlags) generate(s *successor) error {
 	known, _ := access.ReadFile(f.oldClientFile(s)) // the bundle may have been copied without it
 	brokers, err := cli.Addresses(cmp.Or(f.bootstrap, known["bootstrap.servers"], cli.DefaultBootstrap), cli.DefaultPort)
 	if err != nil {
@@ -149,7 +149,7 @@ func (f *RotateFlags) generate(s *successor) error {
 	return s.Secrets.Write(s.Bundle) // last: it marks the directory as complete
 }
 
-func (f *RotateFlags) resume(s *successor) error {
+func (f *rotateFlags) resume(s *successor) error {
 	if !s.Secrets.Succeeds(s.old) {
 		// A node's own bundle has become the successor when that node has finished.
 		both, _ := os.ReadFile(s.Authorities) // without it this is not a rotation's directory
@@ -166,7 +166,7 @@ func (f *RotateFlags) resume(s *successor) error {
 }
 
 // sameDir reports whether --bundle is the bundle in --dir.
-func (f *RotateFlags) sameDir() bool {
+func (f *rotateFlags) sameDir() bool {
 	given, err := os.Stat(f.Bundle)
 	inDir, dirErr := os.Stat(pki.PathsIn(f.Dir).Bundle)
 	return err == nil && dirErr == nil && os.SameFile(given, inDir)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"chronik/cmd/chronik/internal/pki"
 	"chronik/protocol/adminapi"
 )
 
@@ -23,4 +24,21 @@ func TestRotateNamesTheNodesItWaitsFor(t *testing.T) {
 	} {
 		require.Equal(t, want, waitsFor(&adminapi.Rotation{Nodes: nodes}, "new"))
 	}
+}
+
+// Goal: a repeated command still distrusts the old CA when --bundle has become the successor.
+func TestRepeatedRotateKnowsTheOldCA(t *testing.T) {
+	t.Parallel()
+	old, err := pki.Generate(t.TempDir(), pki.FirstAdmin, pki.Endpoint{Brokers: "127.0.0.1:9092"})
+	require.NoError(t, err)
+	before, dir := old.Secrets, t.TempDir()
+	require.NoError(t, before.Write(old.Bundle))
+	next, err := (&rotateFlags{Bundle: old.Bundle, Dir: dir}).prepare()
+	require.NoError(t, err)
+	require.NoError(t, next.Secrets.Write(old.Bundle))
+	s, err := (&rotateFlags{Bundle: old.Bundle, Dir: dir}).prepare()
+	require.NoError(t, err)
+	ca, err := s.oldCA()
+	require.NoError(t, err)
+	require.True(t, ca.Equal(before.CA()))
 }

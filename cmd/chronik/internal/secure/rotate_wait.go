@@ -23,7 +23,7 @@ import (
 const rotatePollInterval = time.Second
 
 // await polls the admin API until all nodes have the successor as their bundle.
-func (f *RotateFlags) await(ctx context.Context, s *successor, progress io.Writer) error {
+func (f *rotateFlags) await(ctx context.Context, s *successor, progress io.Writer) error {
 	addrs, err := f.Addresses()
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func (f *RotateFlags) await(ctx context.Context, s *successor, progress io.Write
 
 // clients returns the ways to reach the admin API in the course of a rotation. Only the first one
 // trusts the old CA, and it never sends the new password.
-func (f *RotateFlags) clients(s *successor) ([]*access.Client, error) {
+func (f *rotateFlags) clients(s *successor) ([]*access.Client, error) {
 	if !f.Access.Given() && os.Getenv(cli.EnvPrefix+"COMMAND_CONFIG")+os.Getenv(cli.EnvPrefix+"PROFILE") == "" {
 		f.Access.Config = s.Client
 		if _, err := os.Stat(f.oldClientFile(s)); err == nil {
@@ -75,7 +75,7 @@ func (f *RotateFlags) clients(s *successor) ([]*access.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	old, err := s.OldCA()
+	old, err := s.oldCA()
 	if err != nil {
 		return nil, err
 	}
@@ -99,9 +99,9 @@ func (f *RotateFlags) clients(s *successor) ([]*access.Client, error) {
 	return clients, nil
 }
 
-// OldCA returns the CA that the successor replaces. If --bundle is that of a node that has
+// oldCA returns the CA that the successor replaces. If --bundle is that of a node that has
 // finished, only the file with both CAs still has it.
-func (s *successor) OldCA() (*x509.Certificate, error) {
+func (s *successor) oldCA() (*x509.Certificate, error) {
 	if s.Secrets.Succeeds(s.old) {
 		return s.old.CA(), nil
 	}
@@ -117,7 +117,7 @@ func (s *successor) OldCA() (*x509.Certificate, error) {
 }
 
 // status returns the first response that any client gets from any address, or the first error.
-func (f *RotateFlags) status(ctx context.Context, addrs []string, clients []*access.Client) (*adminapi.Rotation, error) {
+func (f *rotateFlags) status(ctx context.Context, addrs []string, clients []*access.Client) (*adminapi.Rotation, error) {
 	var first error
 	for _, addr := range addrs {
 		for _, c := range clients {

@@ -49,7 +49,7 @@ func (b *Broker) adminAccess() (a httpapi.Access) {
 	}
 	gate := sasl.New(sasl.Options{Image: b.node.Image.Load})
 	a.User = func(r *http.Request) (string, error) { return b.adminUser(gate, r) }
-	a.Allowed, a.Hidden = b.adminRights(), b.adminHidden
+	a.Allowed, a.Hidden = b.adminPermissions(), b.adminHidden
 	if !b.cfg.AdminAccess.Login {
 		// The admin API is then treated like a PLAINTEXT listener, but it also accepts credentials.
 		a.Anonymous, a.Open = conn.Anonymous, func() bool { return b.authorizer().ExemptsPlaintext() }
@@ -85,8 +85,8 @@ func (b *Broker) adminUser(gate *sasl.Gate, r *http.Request) (string, error) {
 	return logins[0].user, httpapi.ErrLogin
 }
 
-// adminRights returns the check for DESCRIBE, or ALTER, on the cluster.
-func (b *Broker) adminRights() func(user string, r *http.Request, change bool) bool {
+// adminPermissions returns the check for DESCRIBE, or ALTER, on the cluster.
+func (b *Broker) adminPermissions() func(user string, r *http.Request, change bool) bool {
 	return func(user string, r *http.Request, change bool) bool {
 		operation := kmsg.ACLOperationDescribe
 		if change {

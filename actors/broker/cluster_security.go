@@ -49,11 +49,10 @@ func (b *Broker) linkTLS() func() *tls.Config {
 }
 
 // logUnauthenticated logs the addresses that do not require authentication.
-func (b *Broker) tellOpen() {
+func (b *Broker) logUnauthenticated() {
 	var open []string
 	for i := range b.cfg.Listeners {
-		f := &b.cfg.KafkaTLS
-		if l := &b.cfg.Listeners[i]; !l.asksForLogin() && (!l.encrypts() || f.ClientCA == "" || f.ClientsOptional) {
+		if !b.cfg.authenticatesOn(&b.cfg.Listeners[i]) {
 			open = append(open, b.addrs.Listeners[i].Addr)
 		}
 	}

@@ -70,7 +70,7 @@ func (l *Listener) encrypts() bool {
 	return l.Protocol == ProtocolTLS || l.Protocol == ProtocolTLSLogin
 }
 
-func (l *Listener) asksForLogin() bool {
+func (l *Listener) usesSASL() bool {
 	return l.Protocol == ProtocolLogin || l.Protocol == ProtocolTLSLogin
 }
 
@@ -138,7 +138,7 @@ func (b *Broker) clientTLS(l *Listener) *conn.TLS {
 	t.Authenticated = func(from net.Addr, name string, err error) {
 		b.audit.Authenticated(audit.Authentication{Via: audit.ViaTLS, Mechanism: audit.Certificate, Principal: name, From: from.String(), Err: err})
 	}
-	if !l.asksForLogin() { // otherwise SASL determines the user
+	if !l.usesSASL() { // otherwise SASL determines the user
 		t.UserOf = b.userOf
 	}
 	return t

@@ -35,7 +35,7 @@ func TestRightsOfOperators(t *testing.T) {
 	b := &Broker{node: node.New(coretest.Ports(nil), node.Settings{}), cfg: Config{SuperUsers: []string{"User:admin"}}}
 	from := func(addr string) *http.Request { return &http.Request{RemoteAddr: addr} }
 	near, far := from("10.0.0.1:4"), from("10.0.0.2:4")
-	may := b.adminRights()
+	may := b.adminPermissions()
 	require.True(t, may("admin", far, true), "also before the metadata are known")
 	require.False(t, may("alice", near, false))
 	b.node.Image.Store(machine.Image())
@@ -43,5 +43,5 @@ func TestRightsOfOperators(t *testing.T) {
 	require.True(t, may("alice", near, false))
 	require.False(t, may("alice", near, true))
 	require.False(t, may("alice", far, false))
-	require.True(t, (&Broker{node: node.New(coretest.Ports(nil), node.Settings{})}).adminRights()("bob", far, true))
+	require.True(t, (&Broker{node: node.New(coretest.Ports(nil), node.Settings{})}).adminPermissions()("bob", far, true))
 }

@@ -6,15 +6,25 @@ import (
 	"chronik/actors/health/doctor"
 )
 
+// weaknesses collects the node's security problems for the doctor. It runs every second and must
+// not block. Each source returns nothing on a cluster that is not secured at all.
+func (b *Broker) weaknesses() []doctor.Weakness {
+	return slices.Concat(
+		b.cfg.exposures(),
+		b.rotationWeaknesses(),
+		b.accessWeaknesses(),
+	)
+}
+
 // authenticatesOn reports whether every client of a listener has to authenticate.
 func (c *Config) authenticatesOn(l *Listener) bool {
-	return l.asksForLogin() || l.encrypts() && c.KafkaTLS.ClientCA != "" && !c.KafkaTLS.ClientsOptional
+	return l.usesSASL() || l.encrypts() && c.KafkaTLS.ClientCA != "" && !c.KafkaTLS.ClientsOptional
 }
 
 // authenticatesAny reports whether the node authenticates clients, operators or peers anywhere.
 func (c *Config) authenticatesAny() bool {
 	return c.KafkaTLS.ClientCA != "" || c.AdminAccess.Login || c.ClusterTLS.Cert != "" || c.GossipKeys != "" ||
-		slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.asksForLogin() })
+		slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.usesSASL() })
 }
 
 // exposures returns the addresses that a partly secured node leaves unprotected.

@@ -12,7 +12,7 @@ import (
 
 // hostNames returns the node's host names: those in its settings, and the machine's name with and
 // without each DNS search domain.
-func (b *Broker) ownNames() []string {
+func (b *Broker) hostNames() []string {
 	names := slices.Clone(b.cfg.AdminNames)
 	addrs := []string{b.cfg.AdminAddr, b.cfg.RaftAddr, b.cfg.AdvertiseRaftAddr, b.cfg.GossipAddr, b.cfg.AdvertiseGossipAddr}
 	for _, l := range b.cfg.Listeners {

@@ -60,7 +60,9 @@ func TestDemo(t *testing.T) {
 		_, err = io.WriteString(in, "\n")
 		require.NoError(t, err)
 		until("node3 serves again")
-		require.Contains(t, typed("cluster status"), "3 nodes")
+		status := typed("cluster status")
+		require.Contains(t, status, "3 nodes")
+		require.Regexp(t, `(?ms)^1 +node1 .*^2 +node2 .*^3 +node3 `, status)
 		require.NoError(t, cmd.Process.Signal(syscall.SIGINT))
 		require.NoError(t, cmd.Wait())
 	}

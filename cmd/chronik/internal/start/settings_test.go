@@ -245,7 +245,7 @@ func TestSettingsMistakes(t *testing.T) {
 		{config: "{", text: "config file"},
 		{config: "default-partitions: many\n", text: `chronik.yaml: line 1: default-partitions: "many" is not a whole number`},
 		{variable: "CHRONIK_DEFAULT_PARTITIONS=many", text: `CHRONIK_DEFAULT_PARTITIONS: "many" is not a whole number`},
-		{variable: "CHRONIK_TAIL_BYTES=0", text: "CHRONIK_TAIL_BYTES: 0 bytes"},
+		{variable: "CHRONIK_TAIL_BYTES=0", text: "CHRONIK_TAIL_BYTES: the size must be more than 0"},
 		{variable: "CHRONIK_CONFIG=/does/not/exist", text: "config file /does/not/exist: "},
 	} {
 		_, _, err := loaded(t, nil, []string{c.variable}, c.config)

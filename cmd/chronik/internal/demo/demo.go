@@ -158,7 +158,8 @@ func (d *demo) awaitReplication(ctx context.Context) error {
 	}
 }
 
-// checkReplication returns an error unless all nodes vote in the metadata and coordination shards.
+// checkReplication returns an error unless every shard has its voters, which is all nodes except
+// in data shards with a lower replication factor.
 // It bypasses the user's client settings, which are meant for another cluster.
 func (d *demo) checkReplication(ctx context.Context) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+d.nodes[0].ports["admin"]+"/api/v1/cluster", nil)
@@ -176,7 +177,7 @@ func (d *demo) checkReplication(ctx context.Context) error {
 	}
 	for _, s := range c.Shards {
 		voters := slices.DeleteFunc(s.Replicas, func(r adminapi.Replica) bool { return r.Role != "voter" })
-		if s.Kind != "data" && len(voters) < demoNodes {
+		if len(voters) < s.Factor || s.Kind != "data" && len(voters) < demoNodes {
 			return fmt.Errorf("shard %d has %d of %d voters", s.ID, len(voters), demoNodes)
 		}
 	}

@@ -62,7 +62,7 @@ func TestDemo(t *testing.T) {
 		until("node3 serves again")
 		status := typed("cluster status")
 		require.Contains(t, status, "3 nodes")
-		require.Regexp(t, `(?ms)^1 +node1 .*^2 +node2 .*^3 +node3 `, status)
+		require.Regexp(t, `(?ms)^ *1 +node1 .*^ *2 +node2 .*^ *3 +node3 `, status)
 		require.NoError(t, cmd.Process.Signal(syscall.SIGINT))
 		require.NoError(t, cmd.Wait())
 	}

@@ -181,7 +181,7 @@ func (a *Agent) inject(ctx *runtime.Context, r Request) (Fault, error) {
 		return Fault{}, err
 	}
 	if len(a.entries) >= activeMax {
-		return Fault{}, refuse("%d faults are active already; clear some", len(a.entries))
+		return Fault{}, refuse("%d faults are active already, which is the limit; clear one first", len(a.entries))
 	}
 	for r.Seed == 0 {
 		r.Seed = ctx.Rand().Uint64()
@@ -189,7 +189,7 @@ func (a *Agent) inject(ctx *runtime.Context, r Request) (Fault, error) {
 	k, rest := r.kindOf()
 	by := a.injectors[k]
 	if by == nil {
-		return Fault{}, refuse("this node has no %s that could be broken", k)
+		return Fault{}, refuse("this node has no %s target for fault injection", k)
 	}
 	run, err := by.inject(&r, rest)
 	if err != nil {
@@ -205,7 +205,7 @@ func (a *Agent) inject(ctx *runtime.Context, r Request) (Fault, error) {
 	a.publish()
 	f := e.now()
 	ctx.Logger().Warn().Uint64("fault", f.ID).Str("target", r.Target).Str("kind", r.Fault).Dur("duration", time.Duration(r.For)).
-		Uint64("seed", r.Seed).Int("hits", len(f.Hits)).Msg("chaos: fault begins")
+		Uint64("seed", r.Seed).Int("hits", len(f.Hits)).Msg("chaos fault started")
 	return f, nil
 }
 
@@ -241,7 +241,7 @@ func (a *Agent) end(ctx *runtime.Context, id uint64, why string) {
 	a.past = past
 	a.publish()
 	ctx.Logger().Warn().Uint64("fault", f.ID).Str("target", f.Target).Str("kind", f.Fault).Str("why", why).
-		Uint64("seed", f.Seed).Uint64("injected", f.Injected).Msg("chaos: fault ends")
+		Uint64("seed", f.Seed).Uint64("injected", f.Injected).Msg("chaos fault ended")
 }
 
 func (a *Agent) publish() {

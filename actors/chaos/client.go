@@ -85,8 +85,8 @@ type collector struct {
 func newCollector(show *atomic.Pointer[board]) *collector {
 	return &collector{
 		show:     show,
-		active:   prometheus.NewDesc("chronik_chaos_faults_active", "Faults that are in force on purpose.", nil, nil),
-		injected: prometheus.NewDesc("chronik_chaos_injected_total", "Strikes of injected faults, by what was hit and by which fault.", []string{"target", "fault"}, nil),
+		active:   prometheus.NewDesc("chronik_chaos_faults_active", "Injected faults that are currently active on this node.", nil, nil),
+		injected: prometheus.NewDesc("chronik_chaos_injected_total", "Times an injected fault was triggered, by target kind and fault.", []string{"target", "fault"}, nil),
 	}
 }
 

@@ -163,7 +163,7 @@ func (l *links) inject(r *Request, rest string) (injection, error) {
 		peer = l.peer(rest)
 	}
 	if peer == "" {
-		return nil, refuse("there is no node %q to have a link to; link/* is all of them", rest)
+		return nil, refuse("there is no node %q; use link/* to target the links to all nodes", rest)
 	}
 	var f link.Fault
 	switch r.Fault {

@@ -55,7 +55,7 @@ func (c credits) inject(r *Request, rest string) (injection, error) {
 		}
 	}
 	if len(s.names) == 0 {
-		return nil, refuse("there are no credits %q, known are %q", rest, known)
+		return nil, refuse("there are no credits named %q; valid names are %q", rest, known)
 	}
 	return s, nil
 }
@@ -95,7 +95,7 @@ func (p process) inject(r *Request, _ string) (injection, error) {
 	switch r.Fault {
 	case ClockJump:
 		if p.clock == nil {
-			return nil, refuse("this node's clock cannot jump")
+			return nil, refuse("this node's clock does not support clock-jump")
 		}
 		i.undo = p.clock.Jump(time.Duration(r.By))
 		i.done.Store(1)

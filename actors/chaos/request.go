@@ -81,7 +81,7 @@ func (r *Refusal) Error() string { return r.Reason }
 func refuse(format string, a ...any) error { return &Refusal{fmt.Sprintf(format, a...)} }
 
 // ErrNotFound is returned for a fault that is not active (any more).
-var ErrNotFound = errors.New("there is no active fault of that id")
+var ErrNotFound = errors.New("no active fault has this ID")
 
 // Duration is a time.Duration that JSON holds as text.
 type Duration time.Duration
@@ -148,17 +148,17 @@ func (r *Request) kindOf() (k kind, rest string) {
 // defaults.
 func (r *Request) check() error {
 	if r.Target == "" || r.Fault == "" {
-		return refuse("a fault needs a target and a fault")
+		return refuse("a request needs a target and a fault")
 	}
 	if _, err := path.Match(r.Target, ""); err != nil {
-		return refuse("target %q is no pattern: %v", r.Target, err)
+		return refuse("target %q is not a valid pattern: %v", r.Target, err)
 	}
 	k, rest := r.kindOf()
 	if err := r.checkFault(k); err != nil {
 		return err
 	}
 	if k == kindProcess && rest != "" {
-		return refuse("target %q: there is one process, called process", r.Target)
+		return refuse("invalid target %q: the only process target is \"process\"", r.Target)
 	}
 	if err := r.checkNumbers(); err != nil {
 		return err
@@ -174,12 +174,12 @@ func (r *Request) checkFault(k kind) error {
 	known := slices.ContainsFunc(slices.Collect(mapValues(faultsOf)), func(f []string) bool { return slices.Contains(f, r.Fault) })
 	switch {
 	case !known:
-		return refuse("there is no fault %q; %s can suffer %s", r.Fault, describe(k), strings.Join(faultsOf[k], ", "))
+		return refuse("there is no fault %q; valid faults for %s: %s", r.Fault, describe(k), strings.Join(faultsOf[k], ", "))
 	case k == kindActor && slices.Contains([]string{Drop, Duplicate, Reorder}, r.Fault):
-		return refuse("%s is forbidden for %s: what actors of one node send each other is of the classes local and reliable, "+
-			"it is never lost, repeated or reordered in a working node; only what crosses a network is: target a link, such as link/2", r.Fault, r.Target)
+		return refuse("%s is forbidden for %s: messages between the actors of one node (classes local and reliable) "+
+			"are never lost, repeated or reordered; target a network link instead, such as link/2", r.Fault, r.Target)
 	}
-	return refuse("%s cannot suffer %s; it can suffer %s", describe(k), r.Fault, strings.Join(faultsOf[k], ", "))
+	return refuse("fault %s does not apply to %s; valid faults: %s", r.Fault, describe(k), strings.Join(faultsOf[k], ", "))
 }
 
 func describe(k kind) string {
@@ -210,21 +210,21 @@ func mapValues(m map[kind][]string) func(func([]string) bool) {
 func (r *Request) checkNumbers() error {
 	switch {
 	case r.For < 0 || time.Duration(r.For) > durationMax:
-		return refuse("for %v is outside 0 to %v", time.Duration(r.For), durationMax)
+		return refuse("duration (for) %v is outside the range 0 to %v", time.Duration(r.For), durationMax)
 	case r.Delay < 0 || time.Duration(r.Delay) > delayMax:
-		return refuse("delay %v is outside 0 to %v", time.Duration(r.Delay), delayMax)
+		return refuse("delay %v is outside the range 0 to %v", time.Duration(r.Delay), delayMax)
 	case r.Probability < 0 || r.Probability > 1 || math.IsNaN(r.Probability):
-		return refuse("probability %v is outside 0 to 1", r.Probability)
+		return refuse("probability %v is outside the range 0 to 1", r.Probability)
 	case r.Percent < 0 || r.Percent > 100:
-		return refuse("percent %d is outside 0 to 100", r.Percent)
+		return refuse("percent %d is outside the range 0 to 100", r.Percent)
 	case r.Direction != "" && !slices.Contains([]string{"in", "out", "both"}, r.Direction):
 		return refuse("direction %q is not one of in, out, both", r.Direction)
 	case r.Class != "" && !slices.Contains([]string{"local", "reliable"}, r.Class):
-		return refuse("class %q is not one of local, reliable: those that actors of one node get", r.Class)
+		return refuse("class %q is not one of local, reliable", r.Class)
 	case r.Fault == ClockJump && r.By == 0:
-		return refuse("a clock-jump needs to know by how much, such as 1h or -5s")
+		return refuse("clock-jump needs an offset (by), such as 1h or -5s")
 	case time.Duration(r.By).Abs() > jumpMax:
-		return refuse("a jump by %v is more than %v", time.Duration(r.By), jumpMax)
+		return refuse("clock offset (by) %v exceeds the limit of %v", time.Duration(r.By), jumpMax)
 	}
 	return nil
 }

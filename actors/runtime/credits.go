@@ -11,7 +11,7 @@ import (
 )
 
 // ErrCreditSize is returned by Acquire for more than the capacity: it would wait for ever.
-var ErrCreditSize = errors.New("more than the capacity")
+var ErrCreditSize = errors.New("request exceeds the credit capacity")
 
 // Credits bound what is in flight, in whatever unit the caller counts. They are
 // taken at the edge, before work enters a mailbox, travel with the work, and are

@@ -105,11 +105,11 @@ var (
 	// ErrStopped is the reason for messages that reach, or wait in, the mailbox of an actor that stopped in order.
 	ErrStopped = errors.New("actor stopped")
 	// ErrOverloaded is the reason for requests that reach a mailbox over its tripwire. Retriable.
-	ErrOverloaded = errors.New("actor mailbox over its limit")
+	ErrOverloaded = errors.New("actor mailbox is full")
 	// ErrInjected is the reason for messages dropped by an armed fault.
 	ErrInjected = errors.New("injected fault")
 	// ErrNameExists is returned by Spawn for a name in use.
-	ErrNameExists = errors.New("actor name exists")
+	ErrNameExists = errors.New("actor name is already in use")
 	// ErrShutdown is returned by Spawn once Shutdown has begun.
 	ErrShutdown = errors.New("actor system is shut down")
 	// ErrNotFound is returned when no actor matches a name or a pattern.
@@ -144,7 +144,7 @@ type GaveUpError struct {
 
 // Error names the actor and the last cause.
 func (e *GaveUpError) Error() string {
-	return fmt.Sprintf("actor %s given up after %d failures: %v", e.Actor, e.Failures, e.Cause)
+	return fmt.Sprintf("actor %s stopped permanently after %d failures: %v", e.Actor, e.Failures, e.Cause)
 }
 
 // Unwrap returns the last cause.

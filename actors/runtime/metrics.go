@@ -65,16 +65,16 @@ func newMetrics(s *System) *metrics {
 	return &metrics{
 		sys: s,
 		// As a gauge it should not end in _count, but people's dashboards know it by this name.
-		actors:      desc("count", "Actors that live now.", "class"),
-		depth:       desc("mailbox_depth", "Messages that wait in the mailboxes of the class.", "class"),
-		oldest:      desc("mailbox_oldest_seconds", "How long the oldest waiting message of the class has waited.", "class"),
-		batch:       desc("batch_messages", "Messages handled in one turn of an actor.", "class"),
-		receive:     desc("receive_seconds", "Duration of one turn of an actor.", "class"),
-		restarts:    desc("restarts_total", "Restarts after a failure.", "class"),
-		failed:      desc("failed_messages_total", "Messages given up because the receiver stopped, failed or is overloaded.", "class"),
-		giveUps:     desc("give_ups_total", "Actors that supervision gave up.", "class"),
-		blockedDesc: desc("blocked_workers_total", "Turns that lasted so long that the worker was replaced."),
-		fault:       desc("faults_injected_total", "Faults injected into mailboxes.", "kind"),
+		actors:      desc("count", "Running actors, by actor class.", "class"),
+		depth:       desc("mailbox_depth", "Messages queued in actor mailboxes, by actor class.", "class"),
+		oldest:      desc("mailbox_oldest_seconds", "Age of the oldest message queued in an actor mailbox, by actor class.", "class"),
+		batch:       desc("batch_messages", "Number of messages that an actor processes in one batch, by actor class.", "class"),
+		receive:     desc("receive_seconds", "Time that an actor takes to process one batch of messages, by actor class.", "class"),
+		restarts:    desc("restarts_total", "Actor restarts after a panic or an injected fault, by actor class.", "class"),
+		failed:      desc("failed_messages_total", "Messages that failed because the receiving actor stopped, panicked or was overloaded, by actor class.", "class"),
+		giveUps:     desc("give_ups_total", "Actors that failed and were stopped permanently instead of restarted, by actor class.", "class"),
+		blockedDesc: desc("blocked_workers_total", "Times an actor blocked its worker goroutine for 100 ms or longer."),
+		fault:       desc("faults_injected_total", "Faults injected into actor mailboxes, by kind of fault.", "kind"),
 	}
 }
 

@@ -90,7 +90,7 @@ func (s *System) abandonRest() {
 		if s.disp.await(ctx, r.Done()) {
 			continue
 		}
-		s.log.Error().Str("actor", r.name).Int("depth", r.Depth()).Msg("actor does not stop")
+		s.log.Error().Str("actor", r.name).Int("depth", r.Depth()).Msg("actor did not stop in time")
 		r.box.failQueued(ErrStopped)
 	}
 }

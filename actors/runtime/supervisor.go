@@ -133,7 +133,7 @@ func (r *Ref) failed(cause *PanicError) {
 	}
 	r.class.restarts.Add(1)
 	r.sys.log.Warn().Str("actor", r.name).Err(cause).Int("failures", n).Dur("backoff", wait).
-		Bytes("stack", cause.Stack).Msg("actor restarts")
+		Bytes("stack", cause.Stack).Msg("restarting actor")
 	r.sys.clock.AfterFunc(wait, func() { r.box.PostSystemMessage(restartMessage) })
 }
 
@@ -142,7 +142,7 @@ func (r *Ref) failed(cause *PanicError) {
 func (r *Ref) giveUp(s *Supervision, verdict *GaveUpError) {
 	r.box.close(verdict)
 	r.class.giveUps.Add(1)
-	r.sys.log.Error().Str("actor", r.name).Err(verdict).Msg("actor given up")
+	r.sys.log.Error().Str("actor", r.name).Err(verdict).Msg("actor stopped permanently")
 	if s.OnGiveUp != nil {
 		r.tellGiveUp(s.OnGiveUp, verdict)
 	}

@@ -204,7 +204,7 @@ func (a *Actor) wait(ctx *runtime.Context, m *finished) {
 	a.refused[m.shardID]++
 	switch {
 	case !vfs.IsFull(m.refused):
-		ctx.Logger().Warn().Err(m.refused).Msg("the disk refused a checkpoint: another one follows")
+		ctx.Logger().Warn().Err(m.refused).Msg("checkpoint write failed")
 		if a.refused[m.shardID] > refusalsMax {
 			a.opts.Fatal(m.refused)
 			return
@@ -323,7 +323,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}),
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "chronik", Subsystem: "checkpoint", Name: "compactions_refused_total",
-			Help: "Times Raft refused to let its log go below a checkpoint.",
+			Help: "Raft log compactions that failed after a checkpoint. The next checkpoint retries.",
 		}),
 	}
 	reg.MustRegister(m.seconds, m.refused)

@@ -25,7 +25,7 @@ var (
 	// proposed until space is free again.
 	ErrStorageFull = errors.New("commit: disk is nearly full")
 	// ErrTooLarge tells that no entry can hold the append: replicas would refuse it.
-	ErrTooLarge = errors.New("commit: append is larger than an entry may be")
+	ErrTooLarge = errors.New("commit: append exceeds the maximum Raft entry size")
 )
 
 // alone tells if the operation must have an entry of its own.

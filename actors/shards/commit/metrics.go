@@ -23,11 +23,11 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		return h
 	}
 	return &Metrics{
-		committed:  counter("operations_total", "Operations answered with the state machine's result."),
-		lost:       counter("lost_proposals_total", "Proposals that were dropped or whose outcome is unknown."),
-		refused:    counter("refused_proposals_total", "Times Raft did not take a proposal at once."),
-		timedOut:   counter("timed_out_total", "Operations whose deadline passed before they were resolved."),
-		entryBytes: histogram("entry_bytes", "Size of a proposed entry.", prometheus.ExponentialBuckets(256, 4, 8)),
-		entryItems: histogram("entry_items", "Operations in a proposed entry.", prometheus.ExponentialBuckets(1, 4, 7)),
+		committed:  counter("operations_total", "Appends and control operations that were committed through Raft and applied."),
+		lost:       counter("lost_proposals_total", "Raft proposals of commit queues that were dropped or whose outcome is unknown."),
+		refused:    counter("refused_proposals_total", "Times Raft rejected a commit queue's proposal. The queue retries it."),
+		timedOut:   counter("timed_out_total", "Appends and control operations that timed out in a commit queue."),
+		entryBytes: histogram("entry_bytes", "Size of each Raft entry that a commit queue proposes.", prometheus.ExponentialBuckets(256, 4, 8)),
+		entryItems: histogram("entry_items", "Number of operations in each Raft entry that a commit queue proposes.", prometheus.ExponentialBuckets(1, 4, 7)),
 	}
 }

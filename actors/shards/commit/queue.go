@@ -347,7 +347,7 @@ func (q *Queue) propose(ctx *runtime.Context, f *flight) bool {
 	if err != nil {
 		q.unsent = f
 		if !errors.Is(err, raft.ErrNotReady) {
-			ctx.Logger().Warn().Err(err).Uint64("shard", q.opts.ShardID).Msg("proposal refused")
+			ctx.Logger().Warn().Err(err).Uint64("shard", q.opts.ShardID).Msg("raft rejected a proposal")
 		}
 		q.opts.Metrics.refused.Inc()
 		q.retry.Reset(retryInterval)
@@ -691,7 +691,7 @@ func (q *Queue) sweepDeadlines(ctx *runtime.Context) {
 	q.publishOldest()
 	q.detectLoss(now)
 	if len(q.flights) == 0 && q.inBytes != 0 {
-		ctx.Logger().Error().Int("bytes", q.inBytes).Msg("bug: the window holds bytes and no entry")
+		ctx.Logger().Error().Int("bytes", q.inBytes).Msg("bug: in-flight bytes counted without an in-flight entry")
 	}
 }
 

@@ -213,7 +213,7 @@ func (a *Actor) done(ctx *runtime.Context, m *stepDone) {
 	case m.err != nil:
 		a.pause[m.id] = now.Add(retryPause)
 		if !errors.Is(m.err, context.Canceled) && m.err.Error() != before.Problem {
-			ctx.Logger().Info().Err(m.err).Uint64("partition_id", m.id).Msg("a partition could not be moved yet")
+			ctx.Logger().Info().Err(m.err).Uint64("partition_id", m.id).Msg("partition move step failed; retrying")
 		}
 	}
 }

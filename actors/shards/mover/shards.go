@@ -55,7 +55,7 @@ const pullBytesMax = 8 << 20
 func (s *Shards) Pull(shard, partition uint64, from int64, maxBytes int) (c replica.Chunk, leads bool, err error) {
 	h, ok := s.local.Shard(shard)
 	if !ok {
-		return c, false, fmt.Errorf("it has no replica of shard %d", shard)
+		return c, false, fmt.Errorf("source node has no replica of shard %d", shard)
 	}
 	ready := h.Role.Load().Ready // before the log is looked at
 	c, err = h.Data.Pull(partition, from, min(max(maxBytes, 0), pullBytesMax))
@@ -68,11 +68,11 @@ func (s *Shards) Pull(shard, partition uint64, from int64, maxBytes int) (c repl
 func (s *Shards) Seal(ctx context.Context, partition, newID uint64) (replica.Moved, error) {
 	m := s.local.Image().Move(partition)
 	if m == nil || m.NewID != newID {
-		return replica.Moved{}, fmt.Errorf("it does not know that partition %d moves to become %d", partition, newID)
+		return replica.Moved{}, fmt.Errorf("source node's metadata has no move of partition %d to new ID %d", partition, newID)
 	}
 	from, ok := s.local.Shard(m.From)
 	if !ok || !from.Role.Load().Ready {
-		return replica.Moved{}, fmt.Errorf("it does not lead shard %d", m.From)
+		return replica.Moved{}, fmt.Errorf("source node is not the leader of shard %d", m.From)
 	}
 	h := from.Data.Holding(partition)
 	if h.Held != replica.Open {
@@ -86,7 +86,7 @@ func (s *Shards) Seal(ctx context.Context, partition, newID uint64) (replica.Mov
 	}
 	moved, ok := from.Data.Moved(partition, newID)
 	if !ok {
-		return moved, fmt.Errorf("partition %d is not sealed any more", partition)
+		return moved, fmt.Errorf("partition %d is no longer sealed", partition)
 	}
 	return moved, nil
 }
@@ -95,7 +95,7 @@ func (s *Shards) Seal(ctx context.Context, partition, newID uint64) (replica.Mov
 type itemError struct{ code shardfsm.Code }
 
 // Error names the code.
-func (e *itemError) Error() string { return "refused: " + e.code.String() }
+func (e *itemError) Error() string { return "shard rejected the operation: " + e.code.String() }
 
 // apply proposes items to a shard, in order, and returns when all are answered: the first
 // error, or nil if all have taken effect. An error leaves open what became of the others.
@@ -139,7 +139,7 @@ func (w *outcomes) OpDone(op *commit.Op) {
 	}
 }
 
-var errNoShard = errors.New("the new shard is not here any more")
+var errNoShard = errors.New("this node no longer hosts the target shard")
 
 // Holding implements [Target].
 func (s *Shards) Holding(m *metafsm.Move) replica.Holding {
@@ -195,7 +195,7 @@ func (s *Shards) Import(ctx context.Context, m *metafsm.Move, term uint64, batch
 			return err
 		}
 		if !b.VerifyCRC() {
-			return fmt.Errorf("the batch at offset %d is damaged", b.BaseOffset())
+			return fmt.Errorf("batch at offset %d is corrupt: CRC mismatch", b.BaseOffset())
 		}
 		ops = append(ops, &commit.Op{
 			Lane: lane, Term: term, Partition: m.NewID, Bytes: len(b), Control: entry.Import{Partition: m.NewID, Batch: b},

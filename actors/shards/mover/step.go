@@ -66,7 +66,7 @@ func (s *step) run(ctx context.Context) error {
 	return err
 }
 
-var errRestarted = errors.New("the copy starts over: its source has changed, and replicas compact independently")
+var errRestarted = errors.New("move restarted: its source changed, and replicas compact independently")
 
 // restart discards the imports and begins the move again under a new id.
 func (s *step) restart(ctx context.Context) error {
@@ -177,9 +177,9 @@ func (s *step) advance(ctx context.Context, cmd *metafsm.AdvanceMove) error {
 }
 
 var (
-	errGone    = errors.New("the move is not listed any more")
-	errBeyond  = errors.New("it has more than was sealed")
-	errNothing = errors.New("nothing was pulled, and records are missing")
+	errGone    = errors.New("move is no longer in the metadata")
+	errBeyond  = errors.New("target shard has records beyond the sealed end offset")
+	errNothing = errors.New("source returned no records although some are missing")
 )
 
 // complete imports what is missing of a sealed partition and opens it.
@@ -215,7 +215,7 @@ func (s *step) complete(ctx context.Context, h replica.Holding) error {
 // been raised since it was opened.
 func (s *step) finish(ctx context.Context, h replica.Holding) error {
 	if h.Held != replica.Open {
-		return errors.New("the new shard has not opened it")
+		return errors.New("target shard has not opened the partition")
 	}
 	if h.EpochBase < s.m.EpochBase {
 		if err := s.opts.Target.Open(ctx, s.m, replica.Moved{}); err != nil {

@@ -22,7 +22,7 @@ type Options struct {
 
 // ErrDamaged refuses appends to a partition whose files on this node are
 // damaged. They were not proposed.
-var ErrDamaged = errors.New("partition: its files on this node are damaged")
+var ErrDamaged = errors.New("partition: log files on this node are corrupt")
 
 // Actor gates one partition. Its messages are *commit.Op, the appends of
 // clients and coordinators, and Close.

@@ -152,7 +152,7 @@ func (a *Actor) done(ctx *runtime.Context, m *repairDone) {
 	if m.err == nil {
 		delete(a.failed, m.target)
 		a.opts.Metrics.repaired.Inc()
-		log.Info().Msg("a damaged partition was rebuilt and is sound again")
+		log.Info().Msg("corrupt partition repaired")
 		return
 	}
 	if errors.Is(m.err, context.Canceled) {
@@ -163,5 +163,5 @@ func (a *Actor) done(ctx *runtime.Context, m *repairDone) {
 	f.pause = min(max(2*f.pause, retryMin), retryMax)
 	f.next = ctx.Steady().Add(f.pause)
 	a.failed[m.target] = f
-	log.Warn().Err(m.err).Dur("retry_in", f.pause).Msg("a damaged partition could not be rebuilt yet")
+	log.Warn().Err(m.err).Dur("retry_in", f.pause).Msg("partition repair failed; retrying")
 }

@@ -148,7 +148,7 @@ func (c *Comparer) Receive(ctx *runtime.Context, msg any) {
 			return
 		}
 		if m.err != nil && c.ctx.Err() == nil {
-			ctx.Logger().Debug().Err(m.err).Uint64("shard", m.shard).Msg("the states of a shard's replicas could not all be compared")
+			ctx.Logger().Debug().Err(m.err).Uint64("shard", m.shard).Msg("replica state comparison incomplete")
 		}
 	default:
 		ctx.Logger().Error().Type("message", msg).Msg("bug: unknown message")

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrNoOtherReplica is returned for a partition that no other node has a replica of.
-var ErrNoOtherReplica = errors.New("no other replica has the partition: what is damaged stays offline, restore it from a backup or delete the topic")
+var ErrNoOtherReplica = errors.New("partition has no other replica, so the corrupt data stays offline; restore it from a backup or delete the topic")
 
 // Peer is another replica.
 type Peer struct {

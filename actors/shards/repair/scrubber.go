@@ -129,7 +129,7 @@ func (s *Scrubber) done(ctx *runtime.Context, m *verified) {
 	case m.err != nil:
 		s.opts.Metrics.scrubErrors.Inc()
 		ctx.Logger().Warn().Err(m.err).Uint64("shard", m.target.Shard).Uint64("partition_id", m.target.Partition).
-			Msg("the files of a partition could not be checked, the next pass tries again")
+			Msg("partition scrub failed; retrying in the next pass")
 	default:
 		s.opts.Metrics.scrubbed.Inc()
 		if m.found.Damage != nil {

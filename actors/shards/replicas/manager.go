@@ -590,7 +590,7 @@ func (m *Manager) controlDone(ctx *runtime.Context, x *controlDone) {
 		// Done, or sealed for another move meanwhile, or gone.
 	default:
 		ctx.Logger().Error().Uint64("shard", x.shard).Uint64("partition_id", x.partition).
-			Stringer("what", x.what).Stringer("code", x.res.Code).Msg("partition could not be opened, closed or unsealed")
+			Stringer("what", x.what).Stringer("code", x.res.Code).Msg("shard rejected a control operation")
 	}
 }
 

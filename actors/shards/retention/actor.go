@@ -206,11 +206,11 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		reg.MustRegister(c)
 		return c
 	}
-	refused := counter("refused_total", "Proposals of retention that were not applied; a later pass tries again.")
+	refused := counter("refused_total", "Retention and expiry proposals that were not applied. A later pass retries them.")
 	return &Metrics{
-		advanced: outcomes{counter("advanced_total", "Log starts moved forward."), refused},
-		expired:  outcomes{counter("producer_expiries_total", "Times that a shard has forgotten idle producers."), refused},
-		forgot:   outcomes{counter("aborted_expiries_total", "Times that a compacted partition has forgotten aborted transactions."), refused},
+		advanced: outcomes{counter("advanced_total", "Times retention advanced a partition's log start offset."), refused},
+		expired:  outcomes{counter("producer_expiries_total", "Times a shard expired the state of idle producers."), refused},
+		forgot:   outcomes{counter("aborted_expiries_total", "Times a compacted partition dropped the state of aborted transactions whose records were removed."), refused},
 	}
 }
 

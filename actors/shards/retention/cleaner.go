@@ -190,7 +190,7 @@ func (c *Cleaner) report(t *metafsm.Topic, p *metafsm.Partition, what string, do
 		c.opts.Fatal(err)
 	case errors.Is(err, partlog.ErrClosed), c.ctx.Err() != nil:
 	case err != nil:
-		log.Warn().Err(err).Msg("segments were not rewritten, the next pass tries again")
+		log.Warn().Err(err).Msg("segment rewrite failed; retrying in the next pass")
 	case done.Segments > 0:
 		log.Debug().Msg("segments rewritten")
 	}

@@ -35,7 +35,7 @@ func TestActorThatGivesUpIsVisible(t *testing.T) {
 		<-ref.Done()
 	}
 	fail("link/a/b")
-	require.Contains(t, brokertest.AwaitReady(t, b), "actor link/a/b given up after 1 failures: ")
+	require.Contains(t, brokertest.AwaitReady(t, b), "actor link/a/b stopped permanently after 1 failures: ")
 	require.Empty(t, b.Fatal())
 	fail("commit/99.1")
 	select {

@@ -10,7 +10,7 @@ import (
 	"chronik/actors/runtime"
 )
 
-// Name is the agent's name among the actors. No fault hits it.
+// Name is the agent's actor name. The agent is exempt from faults.
 const Name = "chaos"
 
 // endedMax bounds the faults that are remembered once they have ended.
@@ -18,41 +18,42 @@ const endedMax = 64
 
 // injector carries out the faults of one kind of target.
 type injector interface {
-	// inject begins the fault of a checked request; rest is the target behind
-	// its kind. It does not block.
+	// inject starts the fault of a validated request; rest is the target without its kind prefix.
+	// It does not block.
 	inject(r *Request, rest string) (injection, error)
 }
 
-// injection is a fault in force. Its methods are goroutine-safe.
+// injection is an active fault. Its methods are goroutine-safe.
 type injection interface {
-	// struck returns how often it has struck.
+	// struck returns how often the fault has triggered.
 	struck() uint64
-	// hits names what it is in force on.
+	// hits returns the names of the affected objects.
 	hits() []string
-	// end ends it, at once and completely. It is called once and does not block.
+	// end removes the fault immediately. It is called once and does not block.
 	end()
 }
 
-// Fault is a fault that is, or was, in force.
+// Fault is an active or ended fault.
 type Fault struct {
 	ID uint64 `json:"id"` // unique on the node
 	Request
-	// Hits names what it was in force on when it was looked at.
+	// Hits lists the affected objects, such as actors, links or directories.
 	Hits []string `json:"hits"`
-	// Injected is how often it has struck.
+	// Injected is how often the fault has triggered.
 	Injected uint64    `json:"injected"`
 	Began    time.Time `json:"began"` // start of the fault
-	// Until is when it ends by itself, or has ended.
+	// Until is when the fault expires, or when it ended.
 	Until time.Time `json:"until"`
-	// Ended is why it ended: over or cleared; empty while it is active.
+	// Ended is why the fault ended: over (expired) or cleared. It is empty while the fault is
+	// active.
 	Ended string `json:"ended,omitempty"`
 }
 
-// Status is what the agent does and has done.
+// Status lists a node's active and recently ended faults.
 type Status struct {
-	Active []Fault `json:"active"` // oldest first
-	Ended  []Fault `json:"ended"`  // the last ones, oldest first
-	// Injected counts the strikes of all faults since the node started.
+	Active []Fault `json:"active"` // active faults, oldest first
+	Ended  []Fault `json:"ended"`  // up to 64 most recently ended faults, oldest first
+	// Injected is how often any fault has triggered since the node started.
 	Injected uint64 `json:"injected"`
 }
 
@@ -64,7 +65,7 @@ type entry struct {
 	timer *runtime.Timer
 }
 
-// now returns the fault as it is at the moment.
+// now returns the fault with its current counters.
 func (e *entry) now() Fault {
 	f := e.fault
 	f.Hits, f.Injected = orEmpty(e.run.hits()), e.run.struck()
@@ -78,21 +79,21 @@ func orEmpty(s []string) []string {
 	return s
 }
 
-// board is what the agent shows to others. It is replaced as a whole.
+// board is the agent's published state. It is replaced as a whole.
 type board struct {
 	active []*entry
 	ended  []Fault
 	past   map[strikes]uint64 // of ended faults
 }
 
-// strikes are counted by what was hit and by which fault.
+// strikes is the key under which triggers are counted: target kind and fault.
 type strikes struct{ target, fault string }
 
 // Agent is the actor that injects faults.
 type Agent struct {
 	injectors map[kind]injector
 	show      *atomic.Pointer[board]
-	last      *atomic.Uint64 // id: never used twice, also not after a restart
+	last      *atomic.Uint64 // last fault ID; never reused, even after an actor restart
 	entries   []*entry
 	ended     []Fault
 	past      map[strikes]uint64
@@ -100,19 +101,19 @@ type Agent struct {
 
 // Messages.
 type (
-	// inject asks for a fault.
+	// inject requests a fault.
 	inject struct {
 		req   Request
 		reply chan<- outcome // of size 1
 		done  atomic.Bool
 	}
-	// end asks for the end of a fault, of all if id is 0.
+	// end requests the end of one fault, or of all if id is 0.
 	end struct {
 		id    uint64
 		reply chan<- outcome // of size 1
 		done  atomic.Bool
 	}
-	// over is a timer: a fault's time is over.
+	// over is the timer message for an expired fault.
 	over struct{ id uint64 }
 )
 
@@ -164,13 +165,13 @@ func (a *Agent) Receive(ctx *runtime.Context, msg any) {
 // Started implements runtime.Starter.
 func (a *Agent) Started(ctx *runtime.Context) {
 	ctx.System().Faults().Exempt(ctx.Self().Name())
-	if b := a.show.Load(); b != nil { // what an instance before has done counts
+	if b := a.show.Load(); b != nil { // keep the history of the previous instance
 		a.ended, a.past = slices.Clone(b.ended), b.past
 	}
 	a.publish()
 }
 
-// Stopping implements runtime.Stopper: no fault outlives the node's service.
+// Stopping implements runtime.Stopper. It clears all faults.
 func (a *Agent) Stopping(ctx *runtime.Context) { a.clear(ctx, 0) }
 
 // Abandon implements runtime.Abandoner.
@@ -265,7 +266,7 @@ func (b *board) status() Status {
 	return s
 }
 
-// counts returns the strikes of all faults, ended or not.
+// counts returns the trigger counts of all faults, active or ended.
 func (b *board) counts() map[strikes]uint64 {
 	out := make(map[strikes]uint64)
 	if b == nil {

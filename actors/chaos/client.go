@@ -9,8 +9,8 @@ import (
 	"chronik/actors/runtime"
 )
 
-// Client speaks to the agent from outside. All methods are goroutine-safe; none
-// may be called by an actor.
+// Client sends requests to the agent. Its methods are goroutine-safe and must not be called from an
+// actor.
 type Client struct {
 	ref  *runtime.Ref
 	show atomic.Pointer[board]
@@ -37,7 +37,7 @@ func start(system *runtime.System, injectors map[kind]injector, reg prometheus.R
 	return c, err
 }
 
-// Inject begins a fault. The error is a [*Refusal] if repeating does not help.
+// Inject starts a fault. The error is a [*Refusal] if retrying would not help.
 func (c *Client) Inject(ctx context.Context, r Request) (Fault, error) {
 	reply := make(chan outcome, 1)
 	c.ref.Send(&inject{req: r, reply: reply})
@@ -45,7 +45,7 @@ func (c *Client) Inject(ctx context.Context, r Request) (Fault, error) {
 	return o.fault, err
 }
 
-// Clear ends a fault at once; [ErrNotFound] if it is not active.
+// Clear ends a fault immediately. It returns [ErrNotFound] if the fault is not active.
 func (c *Client) Clear(ctx context.Context, id uint64) error {
 	if id == 0 {
 		return ErrNotFound
@@ -56,7 +56,7 @@ func (c *Client) Clear(ctx context.Context, id uint64) error {
 	return err
 }
 
-// ClearAll ends all faults at once and returns how many there were.
+// ClearAll ends all faults immediately and returns their number.
 func (c *Client) ClearAll(ctx context.Context) (int, error) {
 	reply := make(chan outcome, 1)
 	c.ref.Send(&end{reply: reply})
@@ -64,7 +64,7 @@ func (c *Client) ClearAll(ctx context.Context) (int, error) {
 	return o.ended, err
 }
 
-// Status returns what is active and what was.
+// Status returns the active and recently ended faults.
 func (c *Client) Status() Status { return c.show.Load().status() }
 
 func await(ctx context.Context, reply <-chan outcome) (outcome, error) {
@@ -76,7 +76,7 @@ func await(ctx context.Context, reply <-chan outcome) (outcome, error) {
 	}
 }
 
-// collector shows the strikes as metrics.
+// collector exports the fault counters as metrics.
 type collector struct {
 	show             *atomic.Pointer[board]
 	active, injected *prometheus.Desc

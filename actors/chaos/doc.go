@@ -1,9 +1,8 @@
-// Package chaos injects faults into a running node, on purpose: chaos
-// engineering's agent. A node has one only if it was started with leave to be
-// broken; else nothing of it exists and no seam is in place.
+// Package chaos injects faults into a running node for chaos testing. It is active only if the node
+// was started with fault injection enabled; otherwise no agent runs and no hooks are installed.
 //
-// The [Agent] is an actor. It takes requests, each a target, a fault and a time,
-// and lets the injector of the target's kind do it:
+// The [Agent] is an actor. Each request names a target, a fault and a duration, and the agent
+// passes it to the injector for that kind of target:
 //
 //	partition/orders/0, commit/5, link/2, ...   mailboxes of actors  runtime.Faults
 //	link/2 with cut, delay, drop, ...           frames on the wire   link.Faults
@@ -12,10 +11,9 @@
 //	credits/requests                            credits              runtime.Credits
 //	process                                     the process, its clock
 //
-// Every fault ends by itself when its time is over, or at once when it is
-// cleared, and leaves nothing behind. What cannot happen to a working node is
-// refused with the reason: messages between actors of one node are never lost,
-// repeated or reordered, so a fault that would do so proves nothing.
+// A fault ends when its duration elapses or when it is cleared, and leaves no state behind. Faults
+// that cannot occur in a working node are rejected with a reason. For example, messages between the
+// actors of one node are never lost, repeated or reordered, so injecting that would prove nothing.
 //
-// An agent that fails ends all its faults before it restarts.
+// If the agent fails, it ends all its faults before it restarts.
 package chaos

@@ -15,12 +15,12 @@ import (
 	"chronik/wal/vfs"
 )
 
-// Parts are what the agent can break, besides the actors of its system. A nil
-// part cannot be broken.
+// Parts are the components into which the agent can inject faults, in addition to actors. A nil
+// part is not a valid target.
 type Parts struct {
 	Links *link.Faults
-	// Peer returns the node name of a broker id in digits, or the name itself if
-	// it is one; empty if there is no such node.
+	// Peer resolves a decimal broker ID or a node name to the node name. It returns "" for an
+	// unknown node.
 	Peer func(name string) string
 	Disk *vfs.Fault
 	// DataDir holds the node's files.
@@ -61,7 +61,7 @@ type actors struct {
 type actorInjection struct {
 	faults *runtime.Faults
 	id     uint64
-	last   atomic.Pointer[runtime.FaultStatus] // as it was armed, and once it has ended
+	last   atomic.Pointer[runtime.FaultStatus] // last known status; kept after the fault has ended
 }
 
 var actorKinds = map[string]runtime.FaultKind{
@@ -72,7 +72,7 @@ var actorKinds = map[string]runtime.FaultKind{
 func (a actors) inject(r *Request, target string) (injection, error) {
 	f := runtime.Fault{
 		Kind: actorKinds[r.Fault], Probability: r.Probability, Count: r.Count, Seed: r.Seed,
-		// The agent ends it; this is the second string to the bow.
+		// The agent ends the fault; this duration is only a fallback.
 		Duration: min(time.Duration(r.For)+time.Second, durationMax), Delay: time.Duration(r.Delay),
 	}
 	if r.Class == "reliable" {
@@ -96,8 +96,8 @@ func (a actors) inject(r *Request, target string) (injection, error) {
 	return i, nil
 }
 
-// matcher matches an actor's full name, and what a person calls it: without the
-// ids of the partition and replica behind @ or a dot, and links by their peer.
+// matcher matches an actor by its full name or its short name. The short name omits the partition
+// and replica IDs after "@" or ".", and names a link by its peer.
 func (a actors) matcher(target string) func(string) bool {
 	if rest, ok := strings.CutPrefix(target, "link/"); ok && !strings.Contains(rest, "/") {
 		if a.peer != nil {
@@ -154,7 +154,7 @@ type linkInjection struct {
 	what  string
 	in    link.Fault
 	out   link.Fault
-	base  uint64 // strikes before it
+	base  uint64 // trigger count before this injection
 }
 
 func (l *links) inject(r *Request, rest string) (injection, error) {
@@ -195,8 +195,8 @@ func (l *links) inject(r *Request, rest string) (injection, error) {
 	return i, nil
 }
 
-// apply puts in force what the active faults amount to, also for a peer that may
-// have none any more. The caller holds mu.
+// apply installs the combined effect of the active faults, including for the changed peer, which
+// may have none left. The caller holds mu.
 func (l *links) apply(changed string) {
 	peers := map[string]bool{changed: changed == link.AllPeers}
 	for _, i := range l.active {
@@ -205,7 +205,7 @@ func (l *links) apply(changed string) {
 	for peer, own := range peers {
 		var in, out link.Fault
 		for _, i := range l.active {
-			// A rule for one peer hides that for all.
+			// A rule for one peer overrides the rule for all peers.
 			if own && (i.peer == peer || i.peer == link.AllPeers) {
 				in, out = both(in, i.in), both(out, i.out)
 			}

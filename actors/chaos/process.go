@@ -69,12 +69,11 @@ func (s *squeeze) end() {
 	}
 }
 
-// Process breaks the process itself. Its methods may block.
+// Process injects faults into the process itself. Its methods may block.
 type Process interface {
-	// Kill ends it at once, as SIGKILL does.
+	// Kill terminates the process immediately, like SIGKILL.
 	Kill() error
-	// Pause stops all its threads, and lets them go on after d. It returns
-	// when they do.
+	// Pause suspends all threads for d and returns when they resume.
 	Pause(d time.Duration) error
 }
 
@@ -107,8 +106,8 @@ func (p process) inject(r *Request, _ string) (injection, error) {
 	return i, nil
 }
 
-// run lets the request be answered before the process is gone. The strike counts
-// as soon as it begins: it may be over when the process goes on.
+// run delays f so that the response can be sent first. The trigger is counted before f runs,
+// because the fault may have expired when the process resumes.
 func (i *processInjection) run(r *Request, f func() error) {
 	i.timer = time.AfterFunc(min(answerTime, time.Duration(r.For)/2), func() {
 		i.done.Store(1)
@@ -118,7 +117,7 @@ func (i *processInjection) run(r *Request, f func() error) {
 	})
 }
 
-// answerTime is how long a request to break the process has to be answered.
+// answerTime is the time allowed for the response before a process fault takes effect.
 const answerTime = 100 * time.Millisecond
 
 func (i *processInjection) struck() uint64 { return i.done.Load() }
@@ -133,22 +132,21 @@ func (i *processInjection) end() {
 	}
 }
 
-// Clock is the machine's clock, which can jump. It implements [runtime.Clock] and
-// [runtime.Monotonic]: what is armed goes on as if nothing had happened, as with
-// the monotonic clock of a machine. All methods are goroutine-safe.
+// Clock is the system clock with an injectable offset. It implements [runtime.Clock] and
+// [runtime.Monotonic]: timers are not affected by jumps. All methods are goroutine-safe.
 type Clock struct {
 	base   time.Time
 	offset atomic.Int64
 }
 
-// NewClock returns a clock that is right.
+// NewClock returns a clock without an offset.
 func NewClock() *Clock { return &Clock{base: time.Now()} }
 
-// Now returns the time, wrong by what it has jumped.
+// Now returns the current time plus the offset.
 func (c *Clock) Now() time.Time {
 	now := time.Now()
 	if by := c.offset.Load(); by != 0 {
-		return now.Round(0).Add(time.Duration(by)) // without the reading of the monotonic clock
+		return now.Round(0).Add(time.Duration(by)) // strips the monotonic reading
 	}
 	return now
 }

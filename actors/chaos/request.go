@@ -10,36 +10,39 @@ import (
 	"time"
 )
 
-// Request says what to break. Durations travel as text, such as "5s"; empty ones
-// mean the default.
+// Request describes a fault to inject. Durations are strings such as "5s". An omitted duration
+// means the default.
 type Request struct {
-	// Target is an actor's path or a pattern of paths, or another part of the
-	// node, see the package.
+	// Target is an actor path or path pattern, such as partition/orders/0 or commit/*, or another
+	// part of the node: link/2, disk, disk/wal, connection, credits/requests or process.
 	Target string `json:"target"`
-	// Fault is one of the names below.
+	// Fault is the name of the fault, such as kill, stall, cut, slow-fsync or clock-jump. The valid
+	// names depend on the target.
 	Fault string `json:"fault"`
 	// For is how long the fault lasts. Default 10 s, at most 1 hour.
 	For Duration `json:"for,omitempty"`
 	// Delay is the length of one delay, slow message or slow fsync. Default 100 ms, at most 1 minute.
 	Delay Duration `json:"delay,omitempty"`
-	// Probability is the chance of each strike, in (0, 1]. Default 1.
+	// Probability is the chance that the fault triggers at each opportunity, in (0, 1]. Default 1.
 	Probability float64 `json:"probability,omitempty"`
-	// Count ends the strikes after that many. Default: no limit, but 1 for kill,
-	// restart, error, fsync-error and torn-write.
+	// Count limits how often the fault triggers. Default: 1 for kill, restart, error, fsync-error
+	// and torn-write; otherwise no limit.
 	Count uint64 `json:"count,omitempty"`
-	// Seed makes the choices repeatable. Default: drawn at random, and reported.
+	// Seed makes the random choices repeatable. Default: a random seed, which the response
+	// contains.
 	Seed uint64 `json:"seed,omitempty"`
-	// Direction of a fault on a link as the node sees it: in, out or both, which is the default.
+	// Direction is the traffic that a link fault affects, seen from this node: in, out or both
+	// (default).
 	Direction string `json:"direction,omitempty"`
-	// Class is the class of the messages that a delay hits: local, the default, or reliable.
+	// Class is the class of actor messages that a delay affects: local (default) or reliable.
 	Class string `json:"class,omitempty"`
-	// Percent of the credits that a squeeze takes away. Default 100.
+	// Percent is the share of the credits that a squeeze removes. Default 100.
 	Percent int `json:"percent,omitempty"`
-	// By is how far a clock jumps, to the past if it is negative.
+	// By is the offset of a clock-jump. A negative value moves the clock back.
 	By Duration `json:"by,omitempty"`
 }
 
-// The faults.
+// Fault names.
 const (
 	Kill        = "kill"         // an actor panics, a connection or the process ends
 	Restart     = "restart"      // an actor's instance is replaced
@@ -49,15 +52,15 @@ const (
 	Delay       = "delay"        // messages arrive Delay later
 	Drop        = "drop"         // messages are lost
 	Duplicate   = "duplicate"    // messages arrive twice
-	Reorder     = "reorder"      // messages overtake each other
+	Reorder     = "reorder"      // messages arrive out of order
 	Cut         = "cut"          // a link is cut, in one direction or both
-	Squeeze     = "squeeze"      // a share of the credits is taken away
-	SlowFsync   = "slow-fsync"   // making writes durable takes Delay
+	Squeeze     = "squeeze"      // a share of the credits is removed
+	SlowFsync   = "slow-fsync"   // each fsync takes Delay
 	Error       = "error"        // a write or fsync fails
-	FsyncError  = "fsync-error"  // a write succeeds, and making it durable fails
-	Full        = "full"         // the disk says that it has no room
-	TornWrite   = "torn-write"   // a write fails when a part of it is done
-	BitFlip     = "bit-flip"     // reading returns a wrong bit
+	FsyncError  = "fsync-error"  // a write succeeds, but its fsync fails
+	Full        = "full"         // the disk reports no free space
+	TornWrite   = "torn-write"   // a write fails after writing part of the data
+	BitFlip     = "bit-flip"     // a read returns data with a flipped bit
 	Pause       = "pause"        // the process is stopped (SIGSTOP)
 	ClockJump   = "clock-jump"   // the clock that actors and handlers read jumps
 )
@@ -72,15 +75,15 @@ const (
 	jumpMax         = 10 * 365 * 24 * time.Hour
 )
 
-// Refusal is why a request is not carried out; repeating it does not help.
+// Refusal is the error for a rejected request. Retrying does not help.
 type Refusal struct{ Reason string }
 
-// Error returns the sentence.
+// Error returns the reason.
 func (r *Refusal) Error() string { return r.Reason }
 
 func refuse(format string, a ...any) error { return &Refusal{fmt.Sprintf(format, a...)} }
 
-// ErrNotFound is returned for a fault that is not active (any more).
+// ErrNotFound is returned for a fault that is not active.
 var ErrNotFound = errors.New("no active fault has this ID")
 
 // Duration is a time.Duration that JSON holds as text.
@@ -96,7 +99,7 @@ func (d *Duration) UnmarshalText(b []byte) error {
 	return err
 }
 
-// kind is the kind of a target: what its faults are carried out by.
+// kind is the kind of a target. It selects the injector.
 type kind uint8
 
 const (
@@ -113,7 +116,8 @@ var kindNames = [...]string{"actor", "link", "disk", "connection", "credits", "p
 // String returns the name that metrics use.
 func (k kind) String() string { return kindNames[k] }
 
-// faultsOf says what each kind of target can suffer. A link is an actor and a wire.
+// faultsOf lists the valid faults for each kind of target. A link is also an actor, so actor faults
+// apply to it too.
 var faultsOf = map[kind][]string{
 	kindActor:      {Kill, Restart, Stall, Slow, Delay, WorkerStall},
 	kindLink:       {Cut, Delay, Drop, Duplicate, Reorder},
@@ -123,8 +127,7 @@ var faultsOf = map[kind][]string{
 	kindProcess:    {Kill, Pause, ClockJump},
 }
 
-// kindOf returns what carries out the request and the part of the target behind
-// its kind.
+// kindOf returns the kind of the request's target and the rest of the target after that prefix.
 func (r *Request) kindOf() (k kind, rest string) {
 	first, rest, _ := strings.Cut(r.Target, "/")
 	switch first {
@@ -144,8 +147,7 @@ func (r *Request) kindOf() (k kind, rest string) {
 	return kindActor, r.Target
 }
 
-// check refuses what makes no sense and what cannot happen, and fills in
-// defaults.
+// check rejects invalid and impossible requests and fills in defaults.
 func (r *Request) check() error {
 	if r.Target == "" || r.Fault == "" {
 		return refuse("a request needs a target and a fault")

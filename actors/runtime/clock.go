@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// Clock is the time port. Real nodes use [RealClock]; tests and the simulation
-// use a virtual one.
+// Clock abstracts time. Real nodes use [RealClock]; tests and the simulation use a virtual clock.
 type Clock interface {
 	// Now returns the current time. Any goroutine may call it.
 	Now() time.Time
@@ -23,8 +22,8 @@ type ClockTimer interface {
 	Reset(d time.Duration) bool
 }
 
-// Monotonic is a [Clock] whose Now may jump, as that of a machine may. What is
-// armed goes by Elapsed, which does not.
+// Monotonic is a [Clock] whose Now may jump, like a wall clock. Timers use Elapsed, which never
+// jumps.
 type Monotonic interface {
 	// Elapsed returns the time since the clock was made. It never goes back. Any goroutine may call it.
 	Elapsed() time.Duration

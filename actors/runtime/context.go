@@ -7,8 +7,7 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// Context is what an actor may use of its surroundings. It is valid only inside
-// the actor's own methods, and only there may its methods be called.
+// Context gives an actor access to the runtime. It may be used only inside the actor's own methods.
 type Context struct {
 	self *Ref
 	log  *zerolog.Logger
@@ -21,15 +20,14 @@ func (c *Context) Self() *Ref { return c.self }
 // System returns the system the actor lives in.
 func (c *Context) System() *System { return c.self.sys }
 
-// Now returns the time of the system's clock, which may jump if somebody sets it.
+// Now returns the wall clock time, which may jump.
 func (c *Context) Now() time.Time { return c.self.sys.clock.Now() }
 
-// Elapsed returns the time since the system began, by a clock that never jumps:
-// deadlines and timeouts go by it.
+// Elapsed returns the monotonic time since the system started. Deadlines and timeouts use it.
 func (c *Context) Elapsed() time.Duration { return c.self.sys.Elapsed() }
 
-// Steady is Elapsed as a point in time, for how long something takes and when it is due:
-// the time of day can be set meanwhile. What day it shows means nothing.
+// Steady is Elapsed as a time.Time, for durations and deadlines that wall clock changes must not
+// affect. Its date has no meaning.
 func (c *Context) Steady() time.Time { return time.Unix(0, 0).Add(c.Elapsed()) }
 
 // Logger returns a logger that names the actor.

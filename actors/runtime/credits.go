@@ -10,18 +10,18 @@ import (
 	"chronik/wal/invariant"
 )
 
-// ErrCreditSize is returned by Acquire for more than the capacity: it would wait for ever.
+// ErrCreditSize is returned by Acquire for a request above the capacity, which could never be
+// granted.
 var ErrCreditSize = errors.New("request exceeds the credit capacity")
 
-// Credits bound what is in flight, in whatever unit the caller counts. They are
-// taken at the edge, before work enters a mailbox, travel with the work, and are
-// released exactly once when it ends. Waiters are served in the order they came;
-// nobody overtakes them. All methods are safe for any goroutine. Acquire blocks
-// and is not for actors, which use TryAcquire.
+// Credits is a weighted semaphore that bounds in-flight work, in any unit. Credits are acquired
+// before work enters a mailbox, travel with the work, and are released exactly once when it ends.
+// Waiters are served strictly in FIFO order. All methods are goroutine-safe. Acquire blocks, so
+// actors must use TryAcquire.
 //
-//	fast path: one compare-and-swap on free while nobody waits
-//	slow path: mu; a waiter announces itself in waiting before it looks at free,
-//	           Release adds to free before it looks at waiting: one sees the other
+//	fast path: one compare-and-swap on free while there are no waiters
+//	slow path: mu; a waiter increments waiting before it reads free,
+//	           Release adds to free before it reads waiting: one sees the other
 type Credits struct {
 	name     string
 	capacity int64
@@ -55,13 +55,13 @@ func (c *Credits) Capacity() int64 { return c.capacity }
 // InUse returns the number of credits taken and not released.
 func (c *Credits) InUse() int64 { return c.capacity - c.free.Load() - c.squeezed.Load() }
 
-// Waiting tells if somebody waits for credits.
+// Waiting reports whether any caller is waiting for credits.
 func (c *Credits) Waiting() bool { return c.waiting.Load() > 0 }
 
 // Misuses returns how often more was released than taken: a bug of the caller.
 func (c *Credits) Misuses() uint64 { return c.misuse.Load() }
 
-// TryAcquire takes n credits if they are free and nobody waits for credits.
+// TryAcquire takes n credits if they are free and no caller is waiting.
 func (c *Credits) TryAcquire(n int64) bool {
 	invariant.Checkf(n >= 0, "credits %s: acquire of %d", c.name, n)
 	for {
@@ -108,7 +108,7 @@ func (c *Credits) cancel(ctx context.Context, w *creditWaiter) error {
 		if q == w {
 			c.queue = append(c.queue[:i], c.queue[i+1:]...)
 			c.waiting.Add(-1)
-			c.grant() // those behind may need less
+			c.grant() // later waiters may need less
 			c.mu.Unlock()
 			return context.Cause(ctx)
 		}

@@ -26,7 +26,7 @@ type dispatcher interface {
 	turns() []turn
 	// await blocks until done is closed; false if ctx ended first.
 	await(ctx context.Context, done <-chan struct{}) bool
-	// shut ends the dispatcher; actors that are left do not run any more.
+	// shut stops the dispatcher. Remaining actors no longer run.
 	shut()
 }
 

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// FaultKind is something that can be done to a mailbox of a live node.
+// FaultKind is a kind of fault that can be injected into a mailbox of a live node.
 type FaultKind uint8
 
 // The kinds of faults.
@@ -61,9 +61,8 @@ const (
 // Fault says what to do, to which messages, how often and for how long.
 type Fault struct {
 	Kind FaultKind
-	// Class is the class of messages to hit by a fault on messages (drop,
-	// duplicate, reorder, delay). The zero value, Local, stands for Net where
-	// the kind forbids everything else.
+	// Class is the message class that a drop, duplicate, reorder or delay affects. For kinds that
+	// apply only to Net, the zero value (Local) means Net.
 	Class Class
 	// Probability per message or, for kill and the stalls, per turn, in (0, 1]. Default 1.
 	Probability float64
@@ -77,10 +76,10 @@ type Fault struct {
 	Seed uint64
 }
 
-// ErrForbidden is why a fault is refused that the message class does not allow.
+// ErrForbidden rejects a fault that the message class does not allow.
 var ErrForbidden = errors.New("fault forbidden for the message class")
 
-// check refuses what the classes forbid, and fills in defaults.
+// check validates the fault and fills in defaults.
 func (f *Fault) check() error {
 	if int(f.Kind) >= faultKinds {
 		return fmt.Errorf("%v: unknown kind", f.Kind)
@@ -123,13 +122,14 @@ type FaultStatus struct {
 	ID      uint64
 	Pattern string
 	Fault   Fault
-	// Until is when it ends by itself.
+	// Until is when the fault expires.
 	Until time.Time
 	// Actors it is armed on now.
 	Actors []string
-	// Injected counts what it has done.
+	// Injected counts how often it has triggered.
 	Injected uint64
-	// Refused counts messages it had chosen and could not hit, like a duplicate of what cannot be cloned.
+	// Refused counts messages that it could not affect, such as those that cannot be cloned for a
+	// duplicate.
 	Refused uint64
 }
 
@@ -146,13 +146,13 @@ type Faults struct {
 
 func newFaults(s *System) *Faults { return &Faults{sys: s} }
 
-// Exempt keeps the named actor from all faults: the one that injects them.
+// Exempt excludes the named actor, which injects the faults, from all faults.
 func (f *Faults) Exempt(name string) { f.exempt.Store(&name) }
 
-// Arm arms a fault on the actors whose names match, including actors spawned
-// while it is armed; pattern describes them to people. It returns [ErrNotFound]
-// if no actor matches now, and [ErrForbidden] with the reason for what the
-// message class does not allow. match is called under a lock and only looks at the name.
+// Arm arms a fault on the actors whose names match, including actors spawned while it is armed;
+// pattern is for display only. It returns [ErrNotFound] if no actor matches now, and [ErrForbidden]
+// if the message class does not allow the fault. match is called under a lock and must only inspect
+// the name.
 func (f *Faults) Arm(pattern string, match func(name string) bool, fault Fault) (FaultStatus, error) {
 	if err := fault.check(); err != nil {
 		return FaultStatus{}, err
@@ -185,8 +185,8 @@ func (f *Faults) Arm(pattern string, match func(name string) bool, fault Fault) 
 	return a.status(), nil
 }
 
-// Clear ends a fault at once and releases what it holds back, messages and
-// mailboxes; false if there is none of that id.
+// Clear ends a fault immediately and releases the messages and mailboxes that it holds. It returns
+// false for an unknown ID.
 func (f *Faults) Clear(id uint64) bool {
 	f.mu.Lock()
 	i := slices.IndexFunc(f.armed, func(a *armed) bool { return a.id == id })
@@ -227,7 +227,7 @@ func (f *Faults) List() []FaultStatus {
 	return out
 }
 
-// spawned arms what matches on a new actor.
+// spawned attaches the matching faults to a new actor.
 func (f *Faults) spawned(r *Ref) {
 	if f.any.Load() == 0 {
 		return

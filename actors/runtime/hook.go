@@ -30,7 +30,7 @@ func (h *hook) posted(m *mailbox, msg any) bool {
 	return false
 }
 
-// running is asked before a delivery; false means there is none in this turn.
+// running is called before a delivery; false skips the delivery in this turn.
 func (h *hook) running(m *mailbox) bool {
 	if h.sim != nil && !h.sim.running(m) {
 		return false
@@ -71,7 +71,8 @@ type armed struct {
 	cleared bool
 }
 
-// heldMessage is a message a fault keeps back. Whoever takes it out of held posts it.
+// heldMessage is a message delayed by a fault. The goroutine that removes it from held must post
+// it.
 type heldMessage struct {
 	box   *mailbox
 	msg   any
@@ -122,8 +123,8 @@ func (a *armed) status() FaultStatus {
 	return s
 }
 
-// faultLogAll is how many injections of one fault are logged one by one. Of those
-// behind, only the powers of two are: a fault per message would fill the disk.
+// faultLogAll is how many injections of one fault are all logged. After that, only those numbered
+// with a power of two are, so that a per-message fault cannot fill the disk.
 const faultLogAll = 8
 
 // chosen draws whether to act now, and counts and logs it if so.
@@ -144,7 +145,7 @@ func (a *armed) chosen(m *mailbox, msg any) bool {
 	sys := a.faults.sys
 	sys.metrics.faults[a.fault.Kind].Add(1)
 	if n > faultLogAll && n&(n-1) != 0 {
-		return true // the counters tell the rest
+		return true // only counted
 	}
 	e := sys.log.Warn().Uint64("fault", a.id).Stringer("kind", a.fault.Kind).Str("actor", m.ref.name).Uint64("seed", a.fault.Seed).Uint64("injected", n)
 	if msg != nil {
@@ -188,7 +189,7 @@ func (a *armed) onMessage(m *mailbox, msg any) bool {
 	}
 }
 
-// keeps tells if the fault keeps the mailbox waiting now.
+// keeps reports whether the fault currently holds the mailbox.
 func (a *armed) keeps(m *mailbox) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Backlog is an actor that somebody has waited for, and why.
+// Backlog describes an actor with delayed messages and the cause of the delay.
 type Backlog struct {
 	Stuck
 	Cause Cause
@@ -20,31 +20,31 @@ type Cause int
 
 // The causes.
 const (
-	// NoWorker has an actor that is ready to run and has not been given a
-	// worker: all are busy, or a wake-up was lost.
+	// NoWorker means that the actor is runnable but has no worker: all are busy, or a wake-up was
+	// lost.
 	NoWorker Cause = iota
-	// InTurn has an actor that handles messages right now.
+	// InTurn means that the actor is processing messages.
 	InTurn
-	// Failed has an actor that waits for its restart.
+	// Failed means that the actor is waiting for its restart.
 	Failed
-	// Injected has an actor whose messages are held by an armed fault.
+	// Injected means that an armed fault holds the actor's messages.
 	Injected
 )
 
-// Waiting are the messages of one type that wait in a mailbox.
+// Waiting describes the queued messages of one type in a mailbox.
 type Waiting struct {
 	Type  string
 	Count int
-	// Waited is how long the first of them has waited at most. Messages carry no
-	// time of their own: it is that of the first message that was posted with it.
+	// Waited is an upper bound on the age of the oldest one. Messages carry no timestamp, so it is
+	// the age of the first message of their batch.
 	Waited time.Duration
 }
 
 // inspectMax bounds the messages that are looked at while a mailbox is locked.
 const inspectMax = 10_000
 
-// Backlogs returns the actors whose turn lasts, or whose first message waits, for
-// at least that long, by name. It takes no stacks: [Stuck.Inspect] does.
+// Backlogs returns the actors whose current turn or oldest message is at least that old, sorted by
+// name. It takes no stack dumps; [Stuck.Inspect] does.
 func (s *System) Backlogs(least time.Duration) []Backlog {
 	var out []Backlog
 	for r, st := range s.watchdog.look(least) {
@@ -55,15 +55,14 @@ func (s *System) Backlogs(least time.Duration) []Backlog {
 	return out
 }
 
-// Inspect takes the stack of the actor's worker, which stops the process for a
-// moment, and returns what waits in its mailbox, the most first. Of very long
-// mailboxes only the beginning is looked at.
+// Inspect dumps the stack of the actor's worker, which briefly stops the process, and returns the
+// queued messages by type, most frequent first. Only the head of a very long mailbox is counted.
 func (s *Stuck) Inspect() []Waiting {
 	s.Stack = s.stack()
 	return s.Ref.box.waiting(s.Ref.sys.disp.stamp())
 }
 
-// cause tells why messages wait.
+// cause returns why messages are waiting.
 func (m *mailbox) cause(running bool) Cause {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -79,8 +78,7 @@ func (m *mailbox) cause(running bool) Cause {
 	}
 }
 
-// waiting counts the messages by type, those of the running delivery left out:
-// they belong to the run.
+// waiting counts queued messages by type. It skips the current delivery, which belongs to the run.
 func (m *mailbox) waiting(now int64) []Waiting {
 	byType := make(map[reflect.Type]*Waiting)
 	count := func(msgs []any, since int64) {

@@ -11,15 +11,14 @@ import (
 // retainMax is how many queue slots a drained mailbox keeps after a burst.
 const retainMax = 4096
 
-// mailbox is protoactor's Mailbox for one actor. The library's own ones drop
-// queued messages when an actor stops, spin or hang when full, and deliver one
-// message at a time; see the package comment for what this one promises.
+// mailbox implements protoactor's Mailbox for one actor. The library's mailboxes drop queued
+// messages when an actor stops, spin or hang when full, and deliver one message at a time. See the
+// package comment for this one's guarantees.
 //
-// One worker at a time runs it: scheduled is set by whoever gives it to the
-// dispatcher and cleared under mu by the run that finds nothing to do. Posting
-// appends to queue under mu. A run swaps queue with the drained batch slice, so
-// that the messages it delivers are touched by no one else and mu is taken twice
-// per batch, not per message.
+// One worker at a time runs it: flagScheduled is set when it is passed to the dispatcher, and
+// cleared under mu by the run that finds no work. Posting appends to queue under mu. A run swaps
+// queue with the drained batch slice, so it has exclusive access to the messages that it delivers
+// and takes mu twice per batch instead of per message.
 //
 //	queue    messages posted, not yet taken          guarded by mu
 //	batch    messages taken; [pos, len) remain       owned by the run
@@ -54,7 +53,7 @@ const (
 	flagDead                        // Stopped was delivered, or the node crashed: nothing from here on
 )
 
-// delivery is what protoactor is told to deliver: the batch waits in the mailbox.
+// delivery is the marker passed to protoactor. The batch itself stays in the mailbox.
 type delivery struct{}
 
 var batchReady any = &delivery{}
@@ -64,15 +63,15 @@ func (m *mailbox) RegisterHandlers(invoker actor.MessageInvoker, _ actor.Dispatc
 	m.invoker = invoker
 }
 
-// Start is called by protoactor at the end of a spawn, when Started is posted.
-// The mailbox counts as scheduled from the beginning, so that a message from
-// somebody who found the name earlier does not run it before it is complete.
+// Start is called by protoactor at the end of a spawn, after Started is posted. The mailbox is
+// created as scheduled, so that a message from a sender that looked up the name earlier cannot run
+// it before it is initialized.
 func (m *mailbox) Start() { m.ref.sys.disp.ready(m) }
 
 // UserMessageCount returns how many messages wait.
 func (m *mailbox) UserMessageCount() int { return m.depth() }
 
-// PostUserMessage is protoactor's way in; the runtime itself uses post.
+// PostUserMessage is protoactor's entry point; the runtime itself uses post.
 func (m *mailbox) PostUserMessage(msg any) { m.post(msg) }
 
 // PostSystemMessage queues a lifecycle message, which overtakes all user messages.
@@ -126,8 +125,8 @@ func (m *mailbox) enqueue(msg any) {
 	}
 }
 
-// refusal says why msg cannot be queued. Over the tripwire only requests are
-// refused, because somebody is told; control messages are bounded by construction.
+// refusal returns why msg cannot be queued, or nil. At MaxDepth only requests are rejected, because
+// their senders are notified; control messages are bounded by construction.
 func (m *mailbox) refusal(msg any) error {
 	if m.reason != nil {
 		return m.reason
@@ -168,7 +167,7 @@ func (m *mailbox) runSystem() {
 		m.system[n] = nil
 		m.system = m.system[:n]
 		if n == 0 {
-			m.system = nil // lifecycle messages are rare; an idle actor keeps no room for them
+			m.system = nil // lifecycle messages are rare, so an idle actor keeps no buffer for them
 		}
 		skip := false
 		switch msg.(type) {
@@ -214,8 +213,8 @@ func (m *mailbox) take() bool {
 	return true
 }
 
-// settle ends a turn: it frees what the burst left behind, publishes how old the
-// first message is, and reports if there is more to do.
+// settle ends a turn. It frees oversized buffers, publishes the age of the oldest message and
+// reports whether more work is queued.
 func (m *mailbox) settle() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -271,8 +270,8 @@ func (m *mailbox) deliver(msg any, system bool) {
 	m.invoker.InvokeUserMessage(msg)
 }
 
-// crash lets the instance go and reports the failure to supervision. Until the
-// restart, user messages wait.
+// crash discards the instance and reports the failure to supervision. User messages stay queued
+// until the restart.
 func (m *mailbox) crash(err *PanicError, msg any) {
 	(*cell)(m.ref).abandon(err)
 	m.invoker.EscalateFailure(&failure{ref: m.ref, cause: err}, msg)
@@ -296,7 +295,7 @@ func (m *mailbox) stopDelivery() {
 	m.mu.Unlock()
 }
 
-// close fails everything that comes from now on; what waits fails at the stop.
+// close fails all future messages. Queued messages fail when the actor stops.
 func (m *mailbox) close(reason error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -305,8 +304,8 @@ func (m *mailbox) close(reason error) {
 	}
 }
 
-// seal fails what waits and everything that comes, but lets system messages pass.
-// It runs on the worker that runs the mailbox.
+// seal fails queued and future user messages, but lets system messages pass. It runs on the worker
+// that runs the mailbox.
 func (m *mailbox) seal(reason error, flags uint8) {
 	m.mu.Lock()
 	m.flags |= flags
@@ -363,15 +362,15 @@ func (m *mailbox) release() {
 	}
 }
 
-// depth returns how many messages wait, the ones of the running delivery left out.
+// depth returns the number of queued messages, excluding the current delivery.
 func (m *mailbox) depth() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return len(m.queue) + len(m.batch) - m.end
 }
 
-// failQueued closes the mailbox of an actor that does not end its turn. What the
-// turn has taken is left alone, because it belongs to the actor.
+// failQueued closes the mailbox of an actor that is blocked in a turn. Messages that the turn has
+// taken belong to the actor and are not failed.
 func (m *mailbox) failQueued(reason error) {
 	m.mu.Lock()
 	if m.reason == nil {
@@ -405,8 +404,8 @@ func (m *mailbox) restart(cause error) {
 	m.PostSystemMessage(restartMessage)
 }
 
-// pace makes the coming delivery one message long; the one after it waits for
-// the hold that its caller has begun.
+// pace limits the next delivery to one message. The delivery after it waits for the hold that the
+// caller has started.
 func (m *mailbox) pace() {
 	m.mu.Lock()
 	m.single = true

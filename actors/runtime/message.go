@@ -12,39 +12,38 @@ type Actor interface {
 	Receive(ctx *Context, msg any)
 }
 
-// Starter is an actor that wants to be told before its first message. It runs
-// after every New, hence also after a restart: the place to rebuild state and to
-// create timers. A panic here counts as a failure.
+// Starter is an actor that is notified before its first message. Started runs after every New,
+// including restarts, and is the place to rebuild state and create timers. A panic in it counts as
+// a failure.
 type Starter interface {
 	// Started runs on the actor's worker before any Receive of this instance.
 	Started(ctx *Context)
 }
 
-// Stopper is an actor that wants to be told before an orderly stop. No message
-// reaches Receive afterwards. A panic in Stopping is recovered and logged; it
-// never brings the actor back.
+// Stopper is an actor that is notified before a graceful stop. No message reaches Receive
+// afterwards. A panic in Stopping is recovered and logged, and never restarts the actor.
 type Stopper interface {
 	// Stopping runs once, on the actor's worker.
 	Stopping(ctx *Context)
 }
 
-// Drainer is an actor that wants to know when the batch of messages it was
-// given has ended: the place to hand on what the batch produced in one piece.
+// Drainer is an actor that is notified at the end of each batch of messages, where it can forward
+// the batch's work in one piece.
 type Drainer interface {
 	// Drained runs after the last message of each delivered batch.
 	Drained(ctx *Context)
 }
 
-// Abandoner is an actor that holds requests across messages. Abandon is called
-// on an instance that panicked, before it is thrown away, so that it can fail
-// what it held: unacknowledged work is failed, never replayed from memory.
+// Abandoner is an actor that holds requests across messages. Abandon is called on an instance that
+// panicked, before it is discarded, so that it can fail those requests. Unacknowledged work is
+// failed, never replayed from memory.
 type Abandoner interface {
-	// Abandon must only let go of what the instance holds. Its own panics are recovered and logged.
+	// Abandon must only release what the instance holds. Its own panics are recovered and logged.
 	Abandon(ctx *Context, cause error)
 }
 
-// Class says which faults a message may suffer, in a simulation and in a live
-// node under chaos. It does not change how a message is delivered.
+// Class determines which faults can be injected into a message, in a simulation or a live node. It
+// does not affect delivery.
 type Class uint8
 
 // The message classes.
@@ -80,16 +79,15 @@ type Classed interface {
 	MessageClass() Class
 }
 
-// Failer is a message that somebody waits for. Fail is called when the runtime
-// gives the message up: the receiver has stopped, panicked while handling it,
-// its mailbox is over the tripwire, or a fault dropped it.
+// Failer is a message whose sender waits for a result. Fail is called when the message cannot be
+// processed: the receiver has stopped or panicked on it, the mailbox is full, or a fault dropped
+// it.
 //
-// Fail may be called from any goroutine. It must not block; it may Send. The
-// runtime calls it at most once per message. An actor that panics after having
-// answered or forwarded the message cannot be told apart from one that did not,
-// hence a request guards "answered or failed, once" with an atomic flag of its own.
+// Fail may be called from any goroutine. It must not block; it may Send. The runtime calls it at
+// most once per message, but cannot know whether an actor answered or forwarded the message before
+// it panicked. A request therefore needs its own atomic flag to complete only once.
 type Failer interface {
-	// Fail ends the message unhandled, for the given reason.
+	// Fail completes the unprocessed message with an error.
 	Fail(err error)
 }
 
@@ -100,11 +98,12 @@ type Cloner interface {
 	CloneMessage() any
 }
 
-// Reasons a message fails for, and errors of Spawn.
+// Errors of failed messages and of Spawn.
 var (
-	// ErrStopped is the reason for messages that reach, or wait in, the mailbox of an actor that stopped in order.
+	// ErrStopped fails messages that are sent to, or still queued for, an actor that stopped
+	// gracefully.
 	ErrStopped = errors.New("actor stopped")
-	// ErrOverloaded is the reason for requests that reach a mailbox over its tripwire. Retriable.
+	// ErrOverloaded fails requests to a mailbox that has reached MaxDepth. It is retriable.
 	ErrOverloaded = errors.New("actor mailbox is full")
 	// ErrInjected is the reason for messages dropped by an armed fault.
 	ErrInjected = errors.New("injected fault")
@@ -135,7 +134,7 @@ func (e *PanicError) Unwrap() error {
 	return err
 }
 
-// GaveUpError is the reason for messages to an actor that supervision gave up.
+// GaveUpError fails messages to an actor that supervision has stopped permanently.
 type GaveUpError struct {
 	Actor    string
 	Failures int // within the supervision window, this one included

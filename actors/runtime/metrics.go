@@ -64,7 +64,7 @@ func newMetrics(s *System) *metrics {
 	}
 	return &metrics{
 		sys: s,
-		// As a gauge it should not end in _count, but people's dashboards know it by this name.
+		// A gauge should not end in _count, but existing dashboards use this name.
 		actors:      desc("count", "Running actors, by actor class.", "class"),
 		depth:       desc("mailbox_depth", "Messages queued in actor mailboxes, by actor class.", "class"),
 		oldest:      desc("mailbox_oldest_seconds", "Age of the oldest message queued in an actor mailbox, by actor class.", "class"),

@@ -3,19 +3,20 @@ package runtime
 import "time"
 
 const (
-	// monitorTick is how often the monitor looks while workers have much to do.
+	// monitorTick is the monitor's interval while workers are busy.
 	monitorTick = 10 * time.Millisecond
-	// monitorRest is its pause when it finds all of them parked. If they are
-	// again behind it, it sleeps.
+	// monitorRest is its interval after it finds all workers parked. If they are still parked then,
+	// it sleeps.
 	monitorRest = 100 * time.Millisecond
 	// blockedAfter is how long one turn may last before the worker is replaced.
 	blockedAfter = 100 * time.Millisecond
-	// blockedMax bounds the goroutines that were replaced at the same time; beyond it blocked workers stay.
+	// blockedMax bounds the replaced goroutines that are still blocked. Beyond it, blocked workers
+	// are not replaced.
 	blockedMax = 64
 )
 
-// monitor looks after the workers. It sleeps while all of them are parked, so
-// that an idle node uses no CPU for it.
+// monitor watches the workers. It sleeps while all of them are parked, so it uses no CPU on an idle
+// node.
 func (p *pool) monitor() {
 	defer p.done.Done()
 	tick := time.NewTicker(monitorTick)
@@ -84,7 +85,8 @@ func (p *pool) inspect(now int64, logged map[*seat]int64) {
 			continue
 		}
 		logged[s] = since
-		// First the others get on. The turn may have ended by now.
+		// Replace the worker before logging, so that other actors can run. The turn may have ended
+		// by now.
 		replaced := s.since.Load() == since && p.replace(s, m)
 		if replaced {
 			delete(logged, s)
@@ -95,8 +97,8 @@ func (p *pool) inspect(now int64, logged map[*seat]int64) {
 	}
 }
 
-// replace puts a new seat on the worker of one that sits in a turn of m. It does
-// nothing if that turn has ended, or too many were replaced.
+// replace starts a new seat for the worker whose seat s is blocked in a turn of m. It does nothing
+// if that turn has ended or blockedMax is reached.
 func (p *pool) replace(s *seat, m *mailbox) bool {
 	p.lostMu.Lock()
 	defer p.lostMu.Unlock()

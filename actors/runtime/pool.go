@@ -7,21 +7,19 @@ import (
 	"time"
 )
 
-// pool runs mailboxes on a fixed number of workers, each with a run queue of its
-// own. The library starts a goroutine per wake-up, which also wakes an idle core
-// each time; a run queue makes a hop between two actors twenty times cheaper.
+// pool runs mailboxes on a fixed number of workers, each with its own run queue. protoactor starts
+// a goroutine per wake-up, which also wakes an idle core each time; a run queue makes a hop between
+// two actors twenty times cheaper.
 //
-// A mailbox has a home worker, to which it is given when it gets work: two actors
-// that talk to each other stay on one core and hand over without waking anybody.
-// Pinning alone leaves a worker idle when busy actors share a home, hence a
-// worker without work takes half of another's queue, and becomes the home of what
-// it took. It is woken for that only if the home has a backlog or is known to sit
-// in a long turn, because waking a core costs more than a short turn.
+// A mailbox with work is queued on its home worker, so two actors that exchange messages stay on
+// one core and need no wake-ups. Pinning alone would leave workers idle when busy actors share a
+// home, so an idle worker steals half of another's queue and becomes the home of those mailboxes.
+// It is woken to steal only if the home worker has a backlog or is in a long turn, because waking a
+// core costs more than a short turn.
 //
-// A monitor ticks while any worker is awake. It finds workers that sit in one
-// turn for too long (blockedAfter): a replacement takes over the queue, and the
-// blocked goroutine ends when its turn does. It also finds backlogs that no
-// thief was woken for.
+// A monitor runs while any worker is awake. If a turn exceeds blockedAfter, a new goroutine takes
+// over the worker's queue, and the blocked one exits after its turn. The monitor also finds
+// backlogs for which no worker was woken.
 type pool struct {
 	sys     *System
 	workers []*worker
@@ -75,7 +73,7 @@ func (p *pool) batchLimit() int { return p.sys.opts.MaxBatch }
 
 func (p *pool) stamp() int64 { return realNanos() }
 
-// nanos returns the coarse time, unless nobody is awake to keep it fresh.
+// nanos returns the coarse time, after refreshing it if all workers are parked.
 func (p *pool) nanos() int64 {
 	if int(p.idle.Load()) == len(p.workers) {
 		return p.refresh(realNanos())
@@ -94,9 +92,8 @@ func (p *pool) adopt(m *mailbox) {
 	m.home.Store(p.workers[int(p.next.Add(1))%len(p.workers)])
 }
 
-// ready gives the mailbox to its home worker. If that one is parked, a worker
-// that is awake and has nothing else waiting is preferred: most often it is the
-// one that runs the sender and will be free in a moment.
+// ready queues the mailbox on its home worker. If that worker is parked, an awake worker with an
+// empty queue is preferred: usually it is running the sender and is about to be free.
 func (p *pool) ready(m *mailbox) {
 	w := m.home.Load()
 	if w.parked.Load() && !p.sys.opts.pinnedForTesting {
@@ -135,7 +132,7 @@ func (p *pool) awake() *worker {
 	return nil
 }
 
-// wakeThief wakes one parked worker, unless one is already looking around.
+// wakeThief wakes one parked worker to steal, unless one was already woken.
 func (p *pool) wakeThief() {
 	if p.sys.opts.pinnedForTesting {
 		return
@@ -221,7 +218,7 @@ func (p *pool) await(ctx context.Context, done <-chan struct{}) bool {
 	}
 }
 
-// shut ends the workers when their queues are empty. It waits for none that is blocked.
+// shut stops the workers once their queues are empty. It does not wait if any is blocked.
 func (p *pool) shut() {
 	if p.closing.Swap(true) {
 		return

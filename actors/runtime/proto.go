@@ -9,10 +9,9 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// library is the one protoactor system of the process. Creating one costs about
-// 3 MB, so that Systems, of which a test may make thousands, share it. Nothing
-// of ours is kept in it beyond the life of an actor: names are looked up in the
-// System, and the ids below only have to differ.
+// library is the process's only protoactor system. Creating one costs about 3 MB and a test may
+// create thousands of Systems, so they share it. It keeps nothing after an actor has stopped: names
+// are resolved by the System, and the IDs below only need to be unique.
 type library struct {
 	root *actor.RootContext // with our strategy as guardian
 	ids  atomic.Uint64      // last id given
@@ -40,7 +39,7 @@ func (l *library) start(r *Ref) error {
 	return err
 }
 
-// forget lets go of an actor that is not stopped, also of one that has had no turn yet.
+// forget unregisters an actor that was not stopped, even one that has not run yet.
 func (l *library) forget(r *Ref) {
 	sys := l.root.ActorSystem()
 	sys.ProcessRegistry.Remove(sys.NewLocalPID(strconv.FormatUint(r.life.id, 36)))

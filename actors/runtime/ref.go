@@ -4,9 +4,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// Ref is an actor, seen from outside. It stays valid when the actor restarts,
-// and after it has stopped: then messages fail. All methods are safe for any
-// goroutine and never block.
+// Ref is a reference to an actor. It stays valid across restarts and after the actor has stopped,
+// when messages to it fail. All methods are goroutine-safe and never block.
 type Ref struct {
 	sys   *System
 	name  string
@@ -15,8 +14,8 @@ type Ref struct {
 	life  lifecycle
 }
 
-// Send gives msg to the actor. The sender may not touch msg afterwards. If the
-// actor has stopped, msg fails at once, on the caller's goroutine.
+// Send queues msg for the actor. The sender must not access msg afterwards. If the actor has
+// stopped, msg fails immediately, on the caller's goroutine.
 func (r *Ref) Send(msg any) { r.box.post(msg) }
 
 // Name returns the actor's unique path within its system.
@@ -28,7 +27,7 @@ func (r *Ref) String() string { return r.name }
 // Class returns the metrics class the actor was spawned with.
 func (r *Ref) Class() string { return r.class.name }
 
-// Depth returns how many messages wait.
+// Depth returns the number of queued messages.
 func (r *Ref) Depth() int { return r.box.depth() }
 
 // Stop stops the actor after the batch it is working on. The stop overtakes
@@ -39,8 +38,8 @@ func (r *Ref) Stop() { r.box.PostSystemMessage(stopMessage) }
 // What is sent to it later may fail with [ErrStopped].
 func (r *Ref) Poison() { r.box.enqueue(poisonMessage) }
 
-// Done returns a channel that is closed when the actor has stopped for good, its
-// mailbox has failed what was left, and its name is free again.
+// Done returns a channel that is closed when the actor has stopped, its remaining messages have
+// failed and its name is free again.
 func (r *Ref) Done() <-chan struct{} {
 	r.box.mu.Lock()
 	defer r.box.mu.Unlock()
@@ -76,11 +75,11 @@ var (
 // poison is the mark in the queue up to which a poisoned actor drains.
 type poison struct{}
 
-// failMessage gives a message up. It is the only place that calls Fail.
+// failMessage fails an undeliverable message. It is the only caller of Fail.
 func (r *Ref) failMessage(msg any, reason error) {
 	switch msg.(type) {
 	case *Timer, *poison:
-		return // nobody waits for these
+		return // these have no waiter
 	}
 	r.class.failed.Add(1)
 	f, ok := msg.(Failer)
@@ -91,7 +90,7 @@ func (r *Ref) failMessage(msg any, reason error) {
 	f.Fail(reason)
 }
 
-// recoverHook keeps a panic of a callback that must not panic from spreading.
+// recoverHook recovers and logs a panic in a callback.
 func (r *Ref) recoverHook(hook string) {
 	if v := recover(); v != nil {
 		r.sys.log.Error().Str("actor", r.name).Str("hook", hook).Interface("panic", v).Msg("actor callback panicked")
@@ -114,7 +113,7 @@ type lifecycle struct {
 	done        chan struct{}
 }
 
-// cell is the Ref as protoactor's actor: what the library calls.
+// cell adapts a Ref to protoactor's actor interface.
 type cell Ref
 
 // Receive handles protoactor's lifecycle messages and the mailbox's batches.
@@ -181,8 +180,8 @@ func (c *cell) started() {
 	}
 }
 
-// abandon lets the instance go: its timers end, and what it holds fails if it
-// failed. Without a cause the instance was stopped in order.
+// abandon discards the instance and stops its timers. If cause is set, the instance failed and its
+// Abandon method is called.
 func (c *cell) abandon(cause *PanicError) {
 	a := c.life.actor
 	c.life.actor, c.life.drainer = nil, nil
@@ -196,8 +195,8 @@ func (c *cell) abandon(cause *PanicError) {
 	c.life.incarnation++
 }
 
-// stopping tells the instance, then closes the mailbox for user messages. There
-// is no instance after a failure, and one that failed is not asked to stop in order.
+// stopping notifies the instance, then closes the mailbox for user messages. After a failure there
+// is no instance, so Stopping is not called.
 func (c *cell) stopping() {
 	if s, ok := c.life.actor.(Stopper); ok {
 		c.tellStopping(s)
@@ -210,7 +209,7 @@ func (c *cell) tellStopping(s Stopper) {
 	s.Stopping(&c.life.ctx)
 }
 
-// stopped ends the actor: everything left fails, the name is free, Done is closed.
+// stopped fails the remaining messages, frees the name and closes Done.
 func (c *cell) stopped() {
 	c.abandon(nil)
 	r := c.ref()

@@ -49,12 +49,10 @@ func (s *System) drain(ctx context.Context, step string, refs []*Ref) error {
 	return fmt.Errorf("drain %s: %d of %d actors did not finish: %w", step, late, len(refs), context.Cause(ctx))
 }
 
-// Shutdown ends the system: no more spawns, armed faults are cleared, then the
-// metrics classes are drained one after the other, the last one to appear first,
-// so that what was started later may still use what was started earlier. When
-// ctx ends, what is left is stopped without draining; an actor that does not
-// stop even then is logged, and its messages fail. Shutdown must not be called
-// from an actor.
+// Shutdown stops the system. It rejects further spawns, clears armed faults, and drains the metrics
+// classes in reverse order of their first spawn, so that later actors can still use earlier ones.
+// When ctx ends, the remaining actors are stopped without draining. An actor that still does not
+// stop is logged, and its messages fail. Shutdown must not be called from an actor.
 func (s *System) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	again := s.closed
@@ -81,8 +79,8 @@ func (s *System) Shutdown(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// abandonRest waits a little for actors that were told to stop, and fails the
-// messages of those that sit in a turn that does not end.
+// abandonRest waits up to stopGrace for the remaining actors to stop, and fails the messages of
+// those that are blocked in a turn.
 func (s *System) abandonRest() {
 	ctx, cancel := context.WithTimeout(context.Background(), stopGrace)
 	defer cancel()

@@ -20,18 +20,18 @@ type Policy uint8
 const (
 	// Uniform picks any runnable actor or event with equal chance.
 	Uniform Policy = iota
-	// Priorities gives each actor a random priority and always runs the highest,
-	// which now and then falls to the bottom: it finds bugs that need one actor
-	// to be late by many steps.
+	// Priorities gives each actor a random priority and always runs the highest, which occasionally
+	// drops to the lowest. It finds bugs that need one actor to lag by many steps.
 	Priorities
-	// FIFO runs what became runnable first: the order of a quiet machine.
+	// FIFO runs what became runnable first, as on an idle machine.
 	FIFO
 )
 
 // SimOptions configure a simulation. The zero value is usable.
 type SimOptions struct {
-	// Await is how [System.Drain] and [System.Shutdown] wait, if they are called from inside of
-	// the simulation; false means in vain. Default: they run it.
+	// Await is how [System.Drain] and [System.Shutdown] wait when called from inside the
+	// simulation; it returns false if done was not closed. By default they run the simulation
+	// themselves.
 	Await func(ctx context.Context, done <-chan struct{}) bool
 	// Policy picks what runs next. Default Uniform.
 	Policy Policy
@@ -47,7 +47,7 @@ type SimOptions struct {
 	// Supervision is the default of the systems. Here MaxFailures defaults to
 	// 1000, so that injected kills do not add up to a give-up.
 	Supervision Supervision
-	// OnGiveUp is called for every actor given up.
+	// OnGiveUp is called for every actor that is stopped permanently.
 	OnGiveUp func(ref *Ref, err error)
 	// Logger is that of the systems. Default: none.
 	Logger zerolog.Logger
@@ -55,13 +55,13 @@ type SimOptions struct {
 	Trace io.Writer
 }
 
-// Sim runs actors on one goroutine, in an order that follows from a seed: which
-// actor takes its turn, how many messages it takes, when timers fire, and which
-// faults strike. The same seed gives the same run, which TraceHash shows.
+// Sim runs actors on one goroutine. A seed determines which actor runs next, how many messages it
+// receives, when timers fire and which faults trigger. The same seed gives the same run, which
+// TraceHash verifies.
 //
-// This holds for actors that use only their Context and other ports: no clock,
-// no random numbers, no goroutine and no map order of their own. A Sim and
-// everything in it belongs to the goroutine that calls its methods.
+// This holds only for actors that use their Context and injected dependencies instead of the real
+// clock, their own random source, goroutines or map order. A Sim and everything in it belongs to
+// the goroutine that calls its methods.
 type Sim struct {
 	opts     SimOptions
 	seed     uint64
@@ -71,7 +71,7 @@ type Sim struct {
 	start    time.Time
 	systems  []*System
 	runnable []runnable
-	current  string // who runs: the sender of what is posted
+	current  string // the running actor or event: the sender of posted messages
 	flows    map[pair]*flow
 	priority map[*mailbox]uint64
 	counts   SimCounts
@@ -112,12 +112,11 @@ func NewSim(seed uint64, opts SimOptions) *Sim {
 // System returns the first system.
 func (s *Sim) System() *System { return s.systems[0] }
 
-// NewSystem adds a system, a node of its own, to the simulation. Actors of
-// different systems may send to each other; what stands for the network should
-// be of class Net.
+// NewSystem adds a system, which represents one node, to the simulation. Actors of different
+// systems may send to each other; messages that model network traffic should have class Net.
 func (s *Sim) NewSystem(name string) *System { return s.NewSystemOn(name, s.NewClock()) }
 
-// NewSystemOn is NewSystem with a clock that goes by one of [Sim.NewClock].
+// NewSystemOn is like NewSystem, with a clock based on one from [Sim.NewClock].
 func (s *Sim) NewSystemOn(name string, clock Clock) *System {
 	opts := Options{
 		Name: name, Workers: 1, Clock: clock, Seed: s.seed, Logger: s.opts.Logger,
@@ -133,12 +132,12 @@ func (s *Sim) NewSystemOn(name string, clock Clock) *System {
 	return sys
 }
 
-// SimClock is a machine's clock: it shows the virtual time or, if somebody has set
-// it, another one. Timers do not notice.
+// SimClock is one machine's wall clock: the virtual time plus an offset. The offset does not affect
+// timers.
 type SimClock struct {
 	*VirtualClock
 	start time.Time
-	Off   time.Duration // by how much it is wrong
+	Off   time.Duration // offset from the virtual time
 }
 
 // NewClock returns the clock of one more machine.
@@ -150,13 +149,12 @@ func (c *SimClock) Now() time.Time { return c.VirtualClock.Now().Add(c.Off) }
 // Elapsed implements [Monotonic].
 func (c *SimClock) Elapsed() time.Duration { return c.VirtualClock.Now().Sub(c.start) }
 
-// SetClock has a system's clock show a time that is off by so much, as if somebody
-// had set the clock of the machine.
+// SetClock sets the offset of a system's wall clock.
 func (s *Sim) SetClock(sys *System, off time.Duration) { sys.clock.(*SimClock).Off = off }
 
-// Crash ends a system as a power cut does: nothing is stopped, drained or
-// failed, what waits is gone. Later messages to its actors fail. Crash is called
-// from outside of actors: from an event or between runs.
+// Crash ends a system like a power loss: nothing is stopped, drained or failed, and queued messages
+// are lost. Later messages to its actors fail. Call it from an event or between runs, not from an
+// actor.
 func (s *Sim) Crash(sys *System) {
 	sys.mu.Lock()
 	sys.closed = true
@@ -167,8 +165,8 @@ func (s *Sim) Crash(sys *System) {
 	}
 }
 
-// Close lets go of all systems. The process knows their actors until then, and
-// keeps everything that they refer to. Nothing else may be called after it.
+// Close releases all systems. Until then, a process-wide registry keeps their actors and everything
+// they reference alive. No method may be called afterwards.
 func (s *Sim) Close() {
 	for _, sys := range s.systems {
 		for _, r := range sys.Refs() {
@@ -271,8 +269,8 @@ func (s *Sim) pick() runnable {
 	return r
 }
 
-// highest returns the place of the runnable with the highest priority. Events
-// draw theirs each time. One step in 64 the highest one falls to the bottom.
+// highest returns the index of the runnable with the highest priority. Events get a new random
+// priority each time. In one step of 64, the highest drops to the bottom.
 func (s *Sim) highest() int {
 	best, top := 0, uint64(0)
 	for i, r := range s.runnable {
@@ -335,7 +333,8 @@ func (d *simDispatcher) batchLimit() int {
 
 func (d *simDispatcher) turns() []turn { return nil }
 
-// await runs the simulation until done is closed; false if it comes to rest before.
+// await runs the simulation until done is closed. It returns false if the simulation becomes idle
+// first.
 func (d *simDispatcher) await(ctx context.Context, done <-chan struct{}) bool {
 	if d.opts.Await != nil {
 		return d.opts.Await(ctx, done)

@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// SimFaults are the chances of faults in a simulation: per message for the
-// message faults, per turn for Kill. The class of a message decides which of
-// them can strike it.
+// SimFaults are the fault probabilities of a simulation: per message for message faults, per turn
+// for Kill. A message's class determines which faults apply to it.
 type SimFaults struct {
 	// NetDrop loses a Net message; it fails with ErrInjected.
 	NetDrop float64
@@ -27,8 +26,7 @@ type SimFaults struct {
 	KillPattern string
 	// DelayMax bounds the delays, which are drawn from (0, DelayMax]. Default 10 ms.
 	DelayMax time.Duration
-	// Budget ends all faults after that many, so that a scenario can come to
-	// rest. Default: no end.
+	// Budget limits the total number of faults, so that a scenario can converge. Default: no limit.
 	Budget int
 }
 
@@ -38,9 +36,9 @@ func (f *SimFaults) ensureDefaults() {
 	}
 }
 
-// SwarmFaults draws a mix of faults from the seed: each kind is left out with
-// chance one half and else of its own strength. Different mixes find different
-// bugs, because one frequent fault can hide what a rare one would show.
+// SwarmFaults draws a mix of faults from the seed: each kind is disabled with probability 1/2 and
+// otherwise gets a random rate. Different mixes find different bugs, because a frequent fault can
+// mask the effect of a rare one.
 func SwarmFaults(seed uint64) SimFaults {
 	rng := rand.New(rand.NewPCG(seed, 3))
 	draw := func(most float64) float64 {
@@ -56,7 +54,7 @@ func SwarmFaults(seed uint64) SimFaults {
 	}
 }
 
-// SimCounts says what a simulation has injected.
+// SimCounts counts the faults that a simulation has injected.
 type SimCounts struct {
 	Dropped, Duplicated, Delayed, Killed int
 }
@@ -66,7 +64,7 @@ func (c SimCounts) total() int { return c.Dropped + c.Duplicated + c.Delayed + c
 // Injected returns what has been injected so far.
 func (s *Sim) Injected() SimCounts { return s.counts }
 
-// Quiesce ends the faults, so that the scenario can come to rest.
+// Quiesce disables all faults, so that the scenario can converge.
 func (s *Sim) Quiesce() { s.opts.Faults = SimFaults{DelayMax: s.opts.Faults.DelayMax} }
 
 // SetFaults changes the faults from here on, for example for the last part of a
@@ -85,14 +83,14 @@ type pair struct {
 	to   *mailbox
 }
 
-// flow is what is on its way between a pair. Timers of the virtual clock that
-// are due at the same time run in the order they were armed, which keeps the order.
+// flow tracks the delayed messages between a pair. Virtual timers with equal deadlines fire in the
+// order they were armed, which preserves message order.
 type flow struct {
 	pending int
 	last    time.Time // when the last one arrives
 }
 
-// strikes draws whether a fault of chance p strikes now.
+// strikes draws whether a fault of probability p triggers now.
 func (s *Sim) strikes(p float64) bool {
 	if b := s.opts.Faults.Budget; b > 0 && s.counts.total() >= b {
 		return false
@@ -100,7 +98,7 @@ func (s *Sim) strikes(p float64) bool {
 	return s.chance(p)
 }
 
-// posted decides what happens to a message on its way; true if it took it.
+// posted applies faults to a message and reports whether it took over the delivery.
 func (s *Sim) posted(m *mailbox, msg any) bool {
 	f := &s.opts.Faults
 	switch classOf(msg) {
@@ -136,8 +134,8 @@ func (s *Sim) postedNet(m *mailbox, msg any) bool {
 	return true
 }
 
-// postedInOrder may delay a message, and delays it if an earlier one of the same
-// sender is still on its way.
+// postedInOrder may delay a message. It always does if an earlier message of the same sender is
+// still delayed.
 func (s *Sim) postedInOrder(m *mailbox, msg any, chance float64) bool {
 	hit := s.strikes(chance)
 	key := pair{s.current, m}
@@ -194,7 +192,7 @@ func (s *Sim) running(m *mailbox) bool {
 	return false
 }
 
-// vanish ends an actor without a trace: nothing is told, nothing fails.
+// vanish removes an actor as a crash would: no callbacks run and no messages fail.
 func (r *Ref) vanish() {
 	m := &r.box
 	m.mu.Lock()

@@ -5,12 +5,12 @@ import (
 	goruntime "runtime"
 )
 
-// stacksPause is how much longer than the last stack took nobody gets another one.
+// stacksPause is the pause after a stack dump, as a multiple of the dump's duration.
 const stacksPause = 100
 
-// stacks takes the stacks of workers for the log, for one owner. Each one stops the whole
-// process, the longer the busier the machine is, and on a busy machine turns last long
-// everywhere. So they take a hundredth of the time at most: who comes too early gets none.
+// stacks takes rate-limited stack dumps of workers for one owner. A dump stops the whole process
+// and takes longer on a busy machine, where long turns are also most frequent. Dumps therefore use
+// at most 1% of the time; a call during the pause returns nil.
 type stacks struct{ next int64 }
 
 func (s *stacks) of(goroutine string) []byte {

@@ -16,16 +16,16 @@ type Directive uint8
 const (
 	// Restart builds a new instance after the backoff.
 	Restart Directive = iota
-	// GiveUp stops the actor at once, visibly. The directive for storage
-	// errors: an fsync error is not retried.
+	// GiveUp stops the actor permanently and reports that. Use it for storage errors: a failed
+	// fsync must not be retried.
 	GiveUp
 )
 
-// Supervision says how an actor is restarted. The zero value means the system's
-// own, and there the zero value of a field means its default.
+// Supervision configures how an actor is restarted. The zero value selects the system's
+// supervision. Otherwise, a zero field means its default.
 type Supervision struct {
-	// MaxFailures is how many failures within Window are answered by a restart.
-	// One more is a give-up. Default 10; negative: the first failure is a give-up.
+	// MaxFailures is how many failures within Window lead to a restart. One more stops the actor
+	// permanently. Default 10; negative: never restart.
 	MaxFailures int
 	// Window is the time after which a failure is forgotten. Default 1 minute.
 	Window time.Duration
@@ -34,13 +34,13 @@ type Supervision struct {
 	BackoffMin time.Duration
 	// BackoffMax caps the wait. Default 10 s.
 	BackoffMax time.Duration
-	// Jitter is the share of the wait, in [0, 1], that is drawn at random on
-	// top. Default 0.25; negative: none.
+	// Jitter is the maximum random fraction, in [0, 1], that is added to the wait. Default 0.25;
+	// negative: none.
 	Jitter float64
-	// Decide overrules a restart; nil restarts always. It must not block.
+	// Decide can veto a restart; nil always restarts. It must not block.
 	Decide func(err error) Directive
-	// OnGiveUp is called when the actor is given up, before it stops, on a
-	// worker; it must not block. It may Send.
+	// OnGiveUp is called on a worker before the actor is stopped permanently. It must not block. It
+	// may Send.
 	OnGiveUp func(ref *Ref, err error)
 }
 
@@ -63,8 +63,8 @@ func (s *Supervision) ensureDefaults() {
 	s.Jitter = cmp.Or(s.Jitter, 0.25)
 }
 
-// backoff returns the wait before the restart that answers the nth failure in
-// the window, n >= 1, jitter left out.
+// backoff returns the wait, without jitter, before the restart for the nth failure in the window, n
+// >= 1.
 func (s *Supervision) backoff(n int) time.Duration {
 	d := s.BackoffMin
 	for range n - 1 {
@@ -86,11 +86,11 @@ func (l *failureLog) record(now time.Time, window time.Duration) int {
 	return len(l.times)
 }
 
-// strategy is the supervision of every actor in the process: protoactor's
-// default stops an actor for good, silently, after ten failures in ten seconds,
-// and its backoff is linear with half a microsecond of jitter.
+// strategy supervises every actor in the process. It replaces protoactor's default, which silently
+// stops an actor after ten failures in ten seconds and has a linear backoff with half a microsecond
+// of jitter.
 //
-// It runs on the failing actor's worker. The actor is suspended meanwhile.
+// It runs on the failing actor's worker while the actor is suspended.
 type strategy struct{}
 
 // HandleFailure implements protoactor's SupervisorStrategy.
@@ -104,7 +104,7 @@ func (strategy) HandleFailure(
 	err.ref.failed(err.cause)
 }
 
-// failure is what a mailbox tells protoactor about a panic.
+// failure carries a panic from a mailbox to protoactor.
 type failure struct {
 	ref   *Ref
 	cause *PanicError
@@ -120,8 +120,8 @@ func (r *Ref) failed(cause *PanicError) {
 		r.life.failures = &failureLog{}
 	}
 	n := r.life.failures.record(r.sys.clock.Now(), s.Window)
-	// A kill that was asked for tells nothing about the actor: it never leads to a
-	// give-up, which would outlive the fault.
+	// An injected kill does not indicate a faulty actor. It never stops the actor permanently,
+	// because that would outlast the fault.
 	worn := n > max(s.MaxFailures, 0) && !errors.Is(cause, errKilled)
 	if worn || (s.Decide != nil && s.Decide(cause) == GiveUp) {
 		r.giveUp(s, &GaveUpError{Actor: r.name, Failures: n, Cause: cause})
@@ -137,8 +137,8 @@ func (r *Ref) failed(cause *PanicError) {
 	r.sys.clock.AfterFunc(wait, func() { r.box.PostSystemMessage(restartMessage) })
 }
 
-// giveUp makes the end of an actor visible, then stops it. Its mailbox fails
-// what waits and what comes with the verdict.
+// giveUp reports an actor's permanent failure and stops it. Queued and future messages fail with
+// verdict.
 func (r *Ref) giveUp(s *Supervision, verdict *GaveUpError) {
 	r.box.close(verdict)
 	r.class.giveUps.Add(1)

@@ -23,10 +23,10 @@ type Options struct {
 	// MaxBatch is how many messages one turn of an actor takes at most; it
 	// bounds how long a stop waits. Default 256.
 	MaxBatch int
-	// MaxDepth is the tripwire: a mailbox with that many waiting messages fails
-	// further requests with ErrOverloaded. Default 262,144.
+	// MaxDepth is the mailbox depth at which further requests fail with ErrOverloaded. Default
+	// 262,144.
 	MaxDepth int
-	// Clock is the time port. Default RealClock.
+	// Clock is the time source. Default RealClock.
 	Clock Clock
 	// Seed feeds jitter and Context.Rand. Default: drawn at random.
 	Seed uint64
@@ -34,10 +34,10 @@ type Options struct {
 	Logger zerolog.Logger
 	// Registerer receives the metrics. Default: none.
 	Registerer prometheus.Registerer
-	// Supervision is used by actors that bring none of their own.
+	// Supervision is the default for actors without their own.
 	Supervision Supervision
-	// OnGiveUp is called, after the actor's own, for every actor given up. It
-	// runs on a worker and must not block. It may Send.
+	// OnGiveUp is called for every actor that supervision stops permanently, after the actor's own
+	// callback. It runs on a worker and must not block. It may Send.
 	OnGiveUp func(ref *Ref, err error)
 	// Watchdog says when an actor counts as stuck.
 	Watchdog WatchdogOptions
@@ -75,7 +75,7 @@ type Props struct {
 	// New builds an instance, at spawn and at each restart. It must be pure:
 	// resources are opened in Started. It runs on a worker.
 	New func() Actor
-	// Supervision replaces the system's; the zero value does not.
+	// Supervision overrides the system's, unless it is the zero value.
 	Supervision Supervision
 }
 
@@ -99,8 +99,8 @@ type System struct {
 	closed bool
 }
 
-// NewSystem starts a system. It must be ended by Shutdown. A Registerer that
-// refuses the metrics is logged; the system runs without them.
+// NewSystem starts a system; the caller must call Shutdown. If metrics registration fails, the
+// error is logged and the system runs without metrics.
 func NewSystem(opts Options) *System {
 	opts.ensureDefaults()
 	s := newSystem(opts)
@@ -165,7 +165,7 @@ func (s *System) Spawn(props Props) (*Ref, error) {
 	return r, nil
 }
 
-// admit enters the actor under its name. The caller holds mu.
+// admit registers the actor under its name. The caller holds mu.
 func (s *System) admit(r *Ref, className string) error {
 	if s.closed {
 		return ErrShutdown
@@ -201,7 +201,7 @@ func (s *System) Lookup(name string) *Ref {
 	return s.refs[name]
 }
 
-// Refs returns the actors that live now, sorted by name.
+// Refs returns the running actors, sorted by name.
 func (s *System) Refs() []*Ref {
 	s.mu.RLock()
 	all := make([]*Ref, 0, len(s.refs))

@@ -5,25 +5,24 @@ import (
 	"time"
 )
 
-// Timer delivers one message to its own actor when it fires. Only that actor
-// may call its methods, inside Receive, Started and the like.
+// Timer delivers one message to its own actor when it fires. Only that actor may call its methods,
+// from Receive, Started and similar callbacks.
 //
-// Generations: every Reset and Stop starts a new one, and a firing of an older
-// one never reaches Receive, not even if it already waits in the mailbox. A
-// restart of the actor ends all timers of the old instance. Reset of a timer
-// that was armed before does not allocate.
+// Every Reset and Stop starts a new generation. A firing of an older generation never reaches
+// Receive, even if it is already in the mailbox. An actor restart stops all timers of the old
+// instance. Reset does not allocate after the first call.
 //
 //	state: generation << 2 | fired | armed
 //
-// The owner writes it. The clock's goroutine only turns "armed" into "fired", in
-// one step: a firing that is overtaken by the next one leaves no trace.
+// The owner writes the state. The clock's goroutine only changes "armed" to "fired", atomically, so
+// a superseded firing has no effect.
 type Timer struct {
 	ref      *Ref
 	msg      any
 	clock    ClockTimer
 	deadline atomic.Int64 // nanoseconds of the system's clock
 	state    atomic.Uint64
-	queued   atomic.Bool // it waits in the mailbox: at most one entry per timer
+	queued   atomic.Bool // set while it is in the mailbox: at most one entry per timer
 
 	// Owner only.
 	life       uint32 // the instance that made it
@@ -35,7 +34,7 @@ type Timer struct {
 const (
 	timerArmed = 1 << iota
 	timerFired
-	timerGeneration // what a new generation adds
+	timerGeneration // increment per generation
 )
 
 // NewTimer returns a timer, not armed, that delivers msg. The message stays
@@ -44,10 +43,10 @@ func (c *Context) NewTimer(msg any) *Timer {
 	return &Timer{ref: c.self, msg: msg, life: c.self.life.incarnation}
 }
 
-// Reset arms the timer to fire once, d from now, and forgets any earlier arming.
+// Reset arms the timer to fire once after d, replacing any earlier deadline.
 func (t *Timer) Reset(d time.Duration) {
 	if t.life != t.ref.life.incarnation {
-		return // of an instance that is gone
+		return // the timer belongs to a previous instance
 	}
 	d = max(d, 0)
 	t.deadline.Store(t.ref.sys.clockNanos() + int64(d))
@@ -74,19 +73,18 @@ func (t *Timer) begin(bits uint64) {
 	t.state.Store(t.state.Load()&^(timerArmed|timerFired) + timerGeneration | bits)
 }
 
-// Armed tells if the timer was Reset and has not been delivered or stopped since.
+// Armed reports whether the timer was Reset and has not been delivered or stopped since.
 func (t *Timer) Armed() bool { return t.linked }
 
-// fire runs on the clock's goroutine. A call armed by an earlier Reset may still
-// be on its way; it is recognized because the deadline of the current arming has
-// not come.
+// fire runs on the clock's goroutine. A stale call from an earlier Reset is ignored, because the
+// current deadline has not been reached.
 func (t *Timer) fire() {
 	s := t.state.Load()
 	if s&timerArmed == 0 || t.ref.sys.clockNanos() < t.deadline.Load() {
 		return
 	}
 	if !t.state.CompareAndSwap(s, s&^timerArmed|timerFired) {
-		return // Reset or Stop came between
+		return // a concurrent Reset or Stop won
 	}
 	if t.queued.CompareAndSwap(false, true) {
 		t.ref.box.post(t)
@@ -101,7 +99,7 @@ func (t *Timer) take() bool {
 	if s&timerFired == 0 || t.life != t.ref.life.incarnation {
 		return false
 	}
-	t.state.Store(s &^ timerFired) // the clock leaves a state alone that is not armed
+	t.state.Store(s &^ timerFired) // the clock never changes a state that is not armed
 	t.unlink()
 	return true
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// WatchdogOptions say when an actor counts as stuck. The watchdog is passive: it
-// reads when each worker began its turn and since when each mailbox waits.
+// WatchdogOptions define when an actor counts as stuck. The watchdog is passive: it reads the start
+// time of each worker's turn and the age of each mailbox's oldest message.
 type WatchdogOptions struct {
 	// Interval is the time between two scans. Default 250 ms; negative: no watchdog.
 	Interval time.Duration
@@ -18,8 +18,7 @@ type WatchdogOptions struct {
 	StuckAfter time.Duration
 	// OnStuck is called once when an actor gets stuck. It must not block.
 	OnStuck func(Stuck)
-	// OnRecovered is called when an actor that was stuck is not any more, or
-	// has stopped. It must not block.
+	// OnRecovered is called when a stuck actor has recovered or stopped. It must not block.
 	OnRecovered func(ref *Ref)
 }
 
@@ -30,23 +29,24 @@ func (o *WatchdogOptions) ensureDefaults() {
 	}
 }
 
-// Stuck describes an actor that does not get on.
+// Stuck describes an actor that makes no progress.
 type Stuck struct {
 	Ref *Ref
-	// Busy is how long its current turn lasts, 0 if it is not in one.
+	// Busy is the duration of its current turn so far, or 0 outside a turn.
 	Busy time.Duration
-	// Waited is how long its first message waits, 0 if none does.
+	// Waited is the age of its oldest queued message, or 0 if there is none.
 	Waited time.Duration
-	// Depth is how many messages wait.
+	// Depth is the number of queued messages.
 	Depth int
-	// Stack is that of its worker, if it is in a turn. Many at once do not all have one.
+	// Stack is its worker's stack, if it is in a turn. Stack dumps are rate-limited, so it may be
+	// nil.
 	Stack []byte
 
 	goroutine string // of its worker, if it is in a turn
 }
 
-// watchdog scans the actors of a system. Wait cycles cannot be locks, so what it
-// finds is a blocked Receive, a lost wake-up, or a restart that takes too long.
+// watchdog scans the actors of a system. Actors do not wait on locks, so a stuck actor indicates a
+// blocked Receive, a lost wake-up or a slow restart.
 type watchdog struct {
 	sys   *System
 	opts  WatchdogOptions
@@ -91,8 +91,7 @@ func (w *watchdog) tick() {
 // scan looks at every actor once and reports changes.
 func (w *watchdog) scan() { w.report(w.look(w.opts.StuckAfter)) }
 
-// look returns the actors whose turn lasts, or whose first message waits, for at
-// least that long.
+// look returns the actors whose current turn or oldest message is at least that old.
 func (w *watchdog) look(least time.Duration) map[*Ref]Stuck {
 	now, limit := w.sys.disp.stamp(), int64(least)
 	found := make(map[*Ref]Stuck)
@@ -168,8 +167,8 @@ func (s *Stuck) stack() []byte {
 	return stackOf(s.goroutine)
 }
 
-// Healthy returns nil, or an error that names actors that are stuck: the
-// readiness of the node.
+// Healthy returns an error that names the stuck actors, or nil if there are none. The node's
+// readiness depends on it.
 func (s *System) Healthy() error {
 	s.watchdog.mu.Lock()
 	defer s.watchdog.mu.Unlock()

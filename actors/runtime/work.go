@@ -5,23 +5,23 @@ import (
 	"time"
 )
 
-// Work is what runs beside actors and may wait. In a process these are goroutines; in a
-// simulation one job runs at a time, from one wait to the next.
+// Work runs blocking jobs outside actors. In a real process, jobs are goroutines. In a simulation,
+// one job runs at a time, until its next wait.
 type Work interface {
-	// Go runs a job. The name is for people.
+	// Go runs a job. The name is for diagnostics.
 	Go(name string, job func())
-	// Await waits until done is closed, or until ctx ends, whose error it returns then.
+	// Await waits until done is closed, or returns ctx's error if ctx ends first.
 	Await(ctx context.Context, done <-chan struct{}) error
-	// Within returns a context that ends after some time, too.
+	// Within returns a child context that times out after d.
 	Within(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
-	// Left returns how long ctx lasts, false if it has no end.
+	// Left returns the time until ctx's deadline, or false if it has none.
 	Left(ctx context.Context) (time.Duration, bool)
-	// Now returns a moment to measure by: nobody sets this clock.
+	// Now returns a monotonic time for measuring durations.
 	Now() time.Time
 }
 
-// Sleep waits on the machine's clock, or until ctx ends, whose error it returns then. It is for what
-// no simulation runs.
+// Sleep waits for d on the real clock, or returns ctx's error if ctx ends first. Do not use it in
+// code that simulations run.
 func Sleep(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return ctx.Err()
@@ -34,7 +34,7 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Goroutines is the [Work] of a process.
+// Goroutines is the [Work] of a real process.
 type Goroutines struct{}
 
 // Go implements [Work].

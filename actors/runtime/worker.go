@@ -21,8 +21,8 @@ type worker struct {
 	parked atomic.Bool // written under mu
 }
 
-// seat is one goroutine serving a worker. A goroutine that blocks loses its
-// worker to a new seat and ends after its turn.
+// seat is one goroutine that serves a worker. If it blocks, a new seat takes over the worker, and
+// the old goroutine exits after its turn.
 type seat struct {
 	worker    *worker
 	goroutine string // "goroutine 7 ", as a stack dump begins; set before the first turn
@@ -79,7 +79,7 @@ func (s *seat) serve() {
 			p.lostMu.Unlock()
 			if !p.closing.Load() {
 				return
-			} // else the successor may be gone: finish what was just given back
+			} // otherwise the successor may have exited: run what was just requeued
 		}
 	}
 }
@@ -118,15 +118,15 @@ func (w *worker) give(ms []*mailbox) {
 	w.backlog.Store(int32(w.queue.n))
 }
 
-// requeue puts a mailbox that wants another turn behind the others. The worker
-// may be parked: then the caller is a goroutine that lost it to another seat.
+// requeue appends a mailbox that needs another turn. The worker may be parked if the caller is a
+// goroutine that was replaced by another seat.
 func (w *worker) requeue(m *mailbox) {
 	m.home.Store(w)
 	w.pool.pushTo(w, m)
 }
 
-// push appends to the queue. It returns the length, and whether the worker was
-// parked: then the caller has taken over the duty to wake it.
+// push appends to the queue. It returns the length and whether the worker was parked, in which case
+// the caller must wake it.
 func (w *worker) push(m *mailbox) (n int, parked bool) {
 	w.mu.Lock()
 	w.queue.push(m)
@@ -151,7 +151,7 @@ func (w *worker) pushAwake(m *mailbox) bool {
 	return true
 }
 
-// park waits for work; false if there will be none because the pool closes.
+// park waits for work. It returns false if the pool is closing.
 func (w *worker) park() bool {
 	p := w.pool
 	w.mu.Lock()
@@ -163,7 +163,8 @@ func (w *worker) park() bool {
 	w.mu.Unlock()
 	p.thieves.Store(false)
 	p.idle.Add(1)
-	// Whoever gave work before it could see this worker parked did not wake it: look again.
+	// A sender that queued work before it could see this worker as parked did not wake it, so check
+	// again.
 	if p.anyBacklog() || p.closing.Load() {
 		w.unpark()
 	}
@@ -186,7 +187,7 @@ func (w *worker) unpark() bool {
 	return parked
 }
 
-// inLongTurn reports if the worker has been in its current turn for a while.
+// inLongTurn reports whether the worker's current turn has exceeded longTurn.
 func (w *worker) inLongTurn() bool {
 	s := w.seat.Load()
 	return s.running.Load() != nil && realNanos()-s.since.Load() > int64(longTurn)

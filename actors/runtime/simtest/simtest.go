@@ -11,11 +11,11 @@ import (
 	"chronik/wal/invariant"
 )
 
-// Run is what came of one seed.
+// Run is the result of one seed.
 type Run struct {
 	Sim    *runtime.Sim
-	Counts map[string]int // how often what happened
-	Err    error          // what must not be
+	Counts map[string]int // occurrences, by event
+	Err    error          // violated invariant, if any
 }
 
 // Seeds runs the first many seeds, or the first few in the quick tier and in slow builds such as
@@ -41,7 +41,7 @@ func Seeds(t *testing.T, many, few uint64, run func(seed uint64) Run, happens ..
 	}
 }
 
-// Repeats fails unless each of the first seeds makes the same run again.
+// Repeats fails unless each of the first seeds produces the same run twice.
 func Repeats(t *testing.T, seeds uint64, run func(seed uint64) Run) {
 	t.Helper()
 	for seed := uint64(1); seed <= seeds; seed++ {

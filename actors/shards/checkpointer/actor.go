@@ -27,12 +27,12 @@ type Sweeper interface {
 	Sweep(ctx context.Context) error
 }
 
-// Reserve is room on the disk that is kept for checkpoints: they let files go. Its methods
+// Reserve is disk space set aside for checkpoints, which allow files to be deleted. Its methods
 // block on the disk and are called by one job at a time.
 type Reserve interface {
-	// Hold takes the room unless it is held already.
+	// Hold allocates the space unless it is already held.
 	Hold()
-	// Spend gives it back to the disk; false if there was none.
+	// Spend releases the space and reports whether any was held.
 	Spend() bool
 }
 
@@ -49,84 +49,80 @@ type Options struct {
 	Interval time.Duration
 	// Shards returns the ids of the replicas that can be checkpointed now, sorted.
 	Shards func() []uint64
-	// Shard returns one of them, or false if it is none any more. Both are called
-	// on the actor's turn and must not block.
+	// Shard returns one of these replicas, or false if it no longer qualifies. Both functions are
+	// called on the actor's turn and must not block.
 	Shard func(id uint64) (Shard, bool)
-	// Compact tells Raft that a shard's log is not needed up to index; pressed
-	// tells that the node's log takes more room than it should. Errors are not
-	// fatal: the next checkpoint tells it again.
+	// Compact notifies Raft that a shard's log is no longer needed up to index. pressed is set if
+	// the node's log exceeds its space budget. Errors are not fatal: the next checkpoint retries.
 	Compact func(ctx context.Context, shardID, index uint64, pressed bool) error
-	// Starved is told, on the actor's turn, when checkpoints begin to wait for room on
-	// the disk, with what the disk said, and when they go on, with nil. It may be nil.
+	// Starved is called on the actor's turn with the disk's error when checkpoints start waiting
+	// for disk space, and with nil when they resume. It may be nil.
 	Starved func(error)
-	// Full tells if the disk is full, or nearly so. nil means that it never is.
+	// Full reports whether the disk is full or nearly full; nil means never.
 	Full func() bool
-	// Reserve is room on the disk for a checkpoint that finds none. nil means that there
-	// is no reserve.
+	// Reserve provides space for a checkpoint on a full disk; nil means no reserve.
 	Reserve Reserve
-	// Fatal ends the node: a checkpoint that failed for anything but what the disk
-	// refused means storage that cannot be trusted (R12), and so does one that is refused
-	// again and again.
+	// Fatal stops the node. A checkpoint that fails with a non-retryable error, or repeatedly with
+	// a retryable one, means that the storage cannot be trusted (R12).
 	Fatal   func(error)
 	Metrics *Metrics
 	// Go runs a job; nil starts a goroutine. Simulations run it themselves.
 	Go func(job func())
 }
 
-// Due asks for a checkpoint of a shard soon. Pressed tells that the shard holds
-// up the node's log (R13).
+// Due requests a checkpoint of a shard. Pressed is set if the shard prevents truncation of the
+// node's log (R13).
 type Due struct {
 	ShardID uint64
 	Pressed bool
 }
 
-// DiskSpaceChanged tells that the disk has got full or has room again.
+// DiskSpaceChanged signals that the disk has become full or has free space again.
 type DiskSpaceChanged struct{}
 
 type (
 	tick     struct{}
-	retryDue  struct{}
+	retryDue struct{}
 	finished struct {
-		of      *Actor // the instance whose job it was
+		of      *Actor // the instance that started the job
 		shardID uint64
 		index   uint64
 		begin   time.Time
-		refused error // what the disk did not do; nothing was lost
+		refused error // retryable disk error; no data was lost
 		unswept error // the same for the sweep after a successful checkpoint
 		pressed bool
 	}
 )
 
-// retryPause is the time between two attempts while the disk is full. What a checkpoint
-// would hold is in the log meanwhile.
+// retryPause is the time between two attempts while the disk is full. The log retains the data
+// meanwhile.
 const retryPause = time.Second
 
-// refusalsMax is how many checkpoints of a shard the disk may refuse one after the other for
-// another reason than a lack of room.
+// refusalsMax is how many consecutive checkpoints of a shard may fail with a retryable error other
+// than a full disk.
 const refusalsMax = 5
 
-// fullInterval takes the place of Options.Interval on a full disk. What has been deleted
-// there is to give its room back soon, and so is the log.
+// fullInterval replaces Options.Interval on a full disk, so that the space of deleted data and of
+// the log is freed soon.
 const fullInterval = 2 * time.Second
 
-// Actor schedules checkpoints. What it forgets when it fails is found again at
-// the next interval.
+// Actor schedules checkpoints. State lost in a restart is rebuilt at the next interval.
 type Actor struct {
 	opts    Options
 	self    *runtime.Ref
 	timer   *runtime.Timer
-	next    time.Time       // when it is due
+	next    time.Time       // when timer is due
 	queue   []uint64        // shards that are due
-	pressed map[uint64]bool // those of queue that hold up the log
+	pressed map[uint64]bool // queued shards that prevent log truncation
 	running bool
-	starved map[uint64]struct{} // shards that wait for room
-	refused map[uint64]int      // checkpoints that the disk refused in a row, by shard
-	retry    *runtime.Timer      // for another attempt of those
-	ctx     context.Context     //nolint:containedctx // ends the job under way
+	starved map[uint64]struct{} // shards that wait for disk space
+	refused map[uint64]int      // consecutive retryable failures, by shard
+	retry   *runtime.Timer      // retries the shards in refused
+	ctx     context.Context     //nolint:containedctx // cancels the running job
 	cancel  context.CancelFunc
 }
 
-// New creates the actor; it is the actor's producer.
+// New returns a new instance of the actor.
 func New(opts Options) *Actor {
 	opts.Interval = cmp.Or(opts.Interval, time.Minute)
 	if opts.Reserve == nil {
@@ -155,7 +151,7 @@ func (a *Actor) Started(ctx *runtime.Context) {
 	a.opts.Starved(nil)
 }
 
-// Stopping implements runtime.Stopper. A job under way ends by itself.
+// Stopping implements runtime.Stopper. It does not wait for a running job.
 func (a *Actor) Stopping(*runtime.Context) { a.cancel() }
 
 // Receive implements runtime.Actor.
@@ -171,7 +167,7 @@ func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 		}
 		a.schedule(ctx)
 	case DiskSpaceChanged:
-		if ctx.Steady().Add(a.interval()).Before(a.next) { // changes again and again put nothing off
+		if ctx.Steady().Add(a.interval()).Before(a.next) { // repeated changes never postpone the timer
 			a.schedule(ctx)
 		}
 	case retryDue:
@@ -199,7 +195,7 @@ func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 	a.start(ctx)
 }
 
-// wait has a shard try again soon.
+// wait schedules the retry of a failed checkpoint.
 func (a *Actor) wait(ctx *runtime.Context, m *finished) {
 	a.refused[m.shardID]++
 	switch {
@@ -219,7 +215,7 @@ func (a *Actor) wait(ctx *runtime.Context, m *finished) {
 	a.retry.Reset(retryPause)
 }
 
-// proceed notes that a shard does not wait for the disk, or not any more.
+// proceed clears a shard's retry state.
 func (a *Actor) proceed(id uint64) {
 	delete(a.refused, id)
 	if _, waited := a.starved[id]; !waited {
@@ -268,8 +264,8 @@ func (a *Actor) start(ctx *runtime.Context) {
 	}
 }
 
-// job writes one checkpoint. An instance has one at a time; the successor of one
-// that failed may begin another beside it, which the replica has to bear.
+// job writes one checkpoint. An instance runs one job at a time, but a restarted instance may start
+// another concurrently, which the replica must tolerate.
 func (a *Actor) job(id uint64, s Shard, pressed bool, begin time.Time) {
 	index, err := s.Checkpoint(a.ctx)
 	if replica.IsDiskFull(err) && a.opts.Reserve.Spend() {
@@ -287,7 +283,7 @@ func (a *Actor) job(id uint64, s Shard, pressed bool, begin time.Time) {
 	}
 	if index > 0 {
 		err := a.opts.Compact(a.ctx, id, index, pressed)
-		if vfs.IsFull(err) && a.opts.Reserve.Spend() { // to cut the log makes room, and takes some first
+		if vfs.IsFull(err) && a.opts.Reserve.Spend() { // compacting the log frees space, but needs some first
 			err = a.opts.Compact(a.ctx, id, index, pressed)
 		}
 		if err != nil {

@@ -15,15 +15,15 @@ type Lane struct {
 	expected   place
 }
 
-// place is where a partition's next batch is expected to go. Apply assigns the
-// offset; an expectation that is wrong costs a copy of the batch on each replica.
+// place is the predicted offset and leader epoch of a partition's next batch. Apply assigns the
+// real offset; a wrong prediction costs a copy of the batch on each replica.
 type place struct {
 	offset int64
 	epoch  int32
 	moved  int64 // sum of all corrections of offset
 }
 
-// stamp writes into a batch of op where it is expected to go.
+// stamp writes the predicted offset and epoch into a batch of op.
 func (p *place) stamp(b batch.Batch, op *Op) {
 	b.SetBaseOffset(p.offset)
 	b.SetLeaderEpoch(p.epoch)
@@ -31,8 +31,8 @@ func (p *place) stamp(b batch.Batch, op *Op) {
 	op.expected = *p
 }
 
-// learn corrects the expectation by what became of op. What was proposed after it
-// was expected as wrongly, which is no news when its turn comes.
+// learn corrects the prediction from the result of op. Batches proposed after op have the same
+// error, which must not be corrected twice.
 func (p *place) learn(op *Op, it *AppliedItem) {
 	if it.Code != shardfsm.CodeOK {
 		return
@@ -115,8 +115,8 @@ func (s *lanes) activate(l *Lane) {
 	s.ring = append(s.ring, l)
 }
 
-// fill calls take for operations in scheduling order while room allows: the
-// first one always, each further one if it still fits.
+// fill calls take for operations in scheduling order, up to room bytes. The first operation is
+// always taken.
 func (s *lanes) fill(room int, take func(*Op)) {
 	used := 0
 	for s.control.head != nil && (used == 0 || used+s.control.head.size() <= room) {
@@ -170,7 +170,7 @@ func (s *lanes) retire(l *Lane) {
 	s.ring = s.ring[:last]
 }
 
-// drain takes everything out.
+// drain removes all operations.
 func (s *lanes) drain(take func(*Op)) {
 	for s.control.head != nil {
 		take(s.drop(&s.control))

@@ -12,23 +12,23 @@ import (
 
 // Outcomes that do not come from the state machine.
 var (
-	// ErrNotLeader tells that the append was never applied and never will be, because
-	// another node leads the shard.
+	// ErrNotLeader means that another node leads the shard. The append was not applied and never
+	// will be.
 	ErrNotLeader = errors.New("commit: not the leader of the shard")
-	// ErrUnknownOutcome tells that the append was proposed; it may apply later.
+	// ErrUnknownOutcome means that the append was proposed and may still be applied.
 	ErrUnknownOutcome = errors.New("commit: outcome of the append is unknown")
-	// ErrTimedOut tells that the append's deadline passed before it was proposed.
+	// ErrTimedOut means that the append's deadline passed before it was proposed.
 	ErrTimedOut = errors.New("commit: deadline passed before the append was proposed")
-	// ErrClosing tells that the node is stopping; the append was not proposed.
+	// ErrClosing means that the node is stopping. The append was not proposed.
 	ErrClosing = errors.New("commit: shard is closing")
-	// ErrStorageFull tells that the disk is nearly full; no records of clients are
-	// proposed until space is free again.
+	// ErrStorageFull means that the disk is nearly full. No client records are proposed until space
+	// is free again.
 	ErrStorageFull = errors.New("commit: disk is nearly full")
-	// ErrTooLarge tells that no entry can hold the append: replicas would refuse it.
+	// ErrTooLarge means that the append does not fit in an entry; replicas would reject it.
 	ErrTooLarge = errors.New("commit: append exceeds the maximum Raft entry size")
 )
 
-// alone tells if the operation must have an entry of its own.
+// alone reports whether the operation needs its own entry.
 func (op *Op) alone() bool {
 	_, level := op.Control.(entry.SetLevel)
 	return level
@@ -41,9 +41,8 @@ type Completer interface {
 	OpDone(op *Op)
 }
 
-// Op is one operation on a partition: an append, or a control item of the
-// shard. It is sent to the partition's actor or to the queue as a message and
-// belongs to the receiver until its Completer has it back.
+// Op is one operation on a partition: an append or a control item. It is sent as a message to the
+// partition's actor or to the queue. The receiver owns it until it is passed to its Completer.
 type Op struct {
 	Lane      *Lane      // the partition's lane; nil for small control items
 	Partition uint64     // partition id
@@ -51,15 +50,14 @@ type Op struct {
 	Control   entry.Item // set for control items instead of Batch
 	Bytes     int        // what a large Control adds to an entry
 	Origin    Origin     // of a client's batch, zero for those of the node itself
-	Missed    *Missed    // tells if a batch of the same producer has to come before; may be nil
+	Missed    *Missed    // reports whether an earlier batch of the producer must come first; may be nil
 	// Flags and Guard are those of the batch in the entry: how a transaction was verified (R23).
 	Flags entry.AppendFlags
 	Guard uint64
-	// Term, if it is not 0, is the only one in which the operation may be proposed: a coordinator has
-	// decided by its state, and the next one may have decided otherwise meanwhile.
+	// Term, if not 0, is the only term in which the operation may be proposed. A coordinator
+	// decides based on its own state, and its successor may have decided differently.
 	Term uint64
-	// Timeout is how long the queue may take for an answer; 0 means as long as it
-	// lasts.
+	// Timeout bounds the time until the queue completes the operation; 0 means no limit.
 	Timeout time.Duration
 	Done    Completer
 	Result  Result // valid in OpDone
@@ -74,7 +72,7 @@ type Op struct {
 type Result struct {
 	// Err is set when the outcome did not come from the state machine.
 	Err error
-	// Code is the state machine's answer if Err is nil.
+	// Code is the state machine's result if Err is nil.
 	Code shardfsm.Code
 	// BaseOffset is the offset of the batch's first record, also for a
 	// duplicate of an earlier batch.
@@ -85,14 +83,13 @@ type Result struct {
 	AppendTimeMs int64
 }
 
-// Fail answers the whole chain; the runtime calls it for messages that it
-// could not deliver.
+// Fail fails the whole chain. The runtime calls it for messages that it could not deliver.
 func (op *Op) Fail(error) { finishChain(op, ErrClosing) }
 
 // Chain links op before rest, so that one message carries many operations.
 func (op *Op) Chain(rest *Op) { op.next = rest }
 
-// belongs tells if the operation may be proposed in a term.
+// belongs reports whether the operation may be proposed in a term.
 func (op *Op) belongs(term uint64) bool { return op.Term == 0 || op.Term == term }
 
 // Next returns the operation chained behind op.
@@ -100,19 +97,18 @@ func (op *Op) Next() *Op { return op.next }
 
 func (op *Op) size() int { return len(op.Batch) + op.Bytes + opOverhead }
 
-// large tells if the operation brings records of clients. What coordinators append is
-// small, and lets consumers get on: on a nearly full disk it goes on from the reserve.
+// large reports whether the operation carries client records. Coordinator appends are small and let
+// consumers make progress, so they continue on a nearly full disk, using the reserve.
 func (op *Op) large() bool { return op.Origin != (Origin{}) || op.Bytes > 0 }
 
 // opOverhead is what an item costs in an entry beside its batch, in bytes.
 const opOverhead = 32
 
-// Finish answers one operation. The receiver of an operation that does not
-// send it on calls it, once.
+// Finish completes one operation. A receiver that does not forward the operation must call it once.
 func (op *Op) Finish(res Result) { finish(op, res) }
 
-// finish answers once: an operation may be failed by the runtime and by a
-// queue that is being abandoned after a panic.
+// finish completes an operation at most once. After a panic, both the runtime and the abandoned
+// queue may fail it.
 func finish(op *Op, res Result) {
 	if op.answered.Swap(true) {
 		return
@@ -139,14 +135,14 @@ func (op *Op) Reset() {
 	op.answered.Store(false)
 }
 
-// Lost tells that Raft has dropped a proposal: apply will not report it.
+// Lost signals that Raft has dropped a proposal, so apply will not report it.
 type Lost struct{ Token uint64 }
 
-// StorageState tells if the disk can take more.
+// StorageState signals whether the disk is nearly full.
 type StorageState struct{ Full bool }
 
-// Restored tells that the shard's state was replaced by another replica's: what
-// entries up to there have done is not reported one by one.
+// Restored signals that a snapshot from another replica has replaced the shard's state. The results
+// of the entries that it covers are not reported.
 type Restored struct{}
 
 // Applied carries the results of applied entries from the apply goroutine to
@@ -209,26 +205,25 @@ func (m *Applied) of(e *AppliedEntry) []AppliedItem {
 	return m.items[e.first : e.first+e.count]
 }
 
-// Watch is one waiting reader's interest in partitions of one shard. The
-// reader registers it by sending it to the queue, and must withdraw it with
-// Unwatch before it reuses it.
+// Watch registers a waiting reader for partitions of one shard. The reader sends it to the queue,
+// and must withdraw it with Unwatch before reusing it.
 type Watch struct {
 	Wake       func()   // called at most once per registration; must not block
 	Partitions []uint64 // partition ids
-	Ascending  bool     // whether these are in order: then many of them cost little
-	// Seen are the high watermarks up to which the reader has looked, one per
-	// partition; one that has moved since wakes at once, so that no wake-up
-	// is lost between looking and registering.
+	Ascending  bool     // Partitions is sorted, which makes large watches cheap
+	// Seen are the high watermarks that the reader last saw, one per partition. If one has changed
+	// since, the reader is woken immediately, so no wake-up is lost between reading and
+	// registering.
 	Seen []int64
 	// Current returns a partition's present high watermark, or -1 if it is
 	// gone; goroutine-safe.
 	Current func(i int) int64
 
 	fired bool
-	at    []int // where it stands in the queue's lists
+	at    []int // positions in the queue's lists
 }
 
-// Unwatch withdraws a Watch. Gone is closed when the queue has forgotten it.
+// Unwatch withdraws a Watch. The queue sends on Gone when it has removed the watch.
 type Unwatch struct {
 	Watch *Watch
 	Gone  chan<- struct{}
@@ -237,5 +232,5 @@ type Unwatch struct {
 // Fail completes the withdrawal when the queue no longer exists.
 func (m *Unwatch) Fail(error) { m.Gone <- struct{}{} }
 
-// Fail wakes the reader, which will find out by itself what is wrong.
+// Fail wakes the reader, which then detects the failure itself.
 func (m *Watch) Fail(error) { m.Wake() }

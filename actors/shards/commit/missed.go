@@ -8,24 +8,24 @@ import (
 	"chronik/protocol/batch"
 )
 
-// Origin names where a producer writes to as its client sees it: a topic and the
-// number of a partition, in whatever shard that is.
+// Origin identifies a partition as a client sees it: by topic and partition index, regardless of
+// its shard.
 type Origin struct {
 	Topic     [16]byte
 	Partition int32
 }
 
-// Missed remembers which batches of idempotent producers this node has refused and
-// will be sent again. What was on its way behind such a batch must not be appended
-// before it. The state machine sees to that once it knows the producer; of one that it
-// does not know it takes any first sequence, since it may have forgotten it (KIP-360).
-// All methods are goroutine-safe, and cost one load while nothing was refused.
+// Missed tracks batches of idempotent producers that this node rejected and that the client will
+// retry. Batches pipelined behind such a batch must not be appended before it. The state machine
+// enforces this for known producers, but accepts any first sequence from an unknown one, because
+// its state may have expired (KIP-360). All methods are goroutine-safe and cost one atomic load
+// while no batch is tracked.
 type Missed struct {
 	now   func() time.Time
 	count atomic.Int32
 	mu    sync.Mutex // guards the rest
 	first map[missedKey]missedBatch
-	until time.Time // none is expected any more from then on
+	until time.Time // when the last tracked batch expires
 }
 
 type missedKey struct {
@@ -33,7 +33,7 @@ type missedKey struct {
 	producer int64
 }
 
-// missedBatch is the first refused batch of a producer.
+// missedBatch is the first rejected batch of a producer.
 type missedBatch struct {
 	sequence int32
 	epoch    int16
@@ -41,21 +41,21 @@ type missedBatch struct {
 }
 
 const (
-	// missedFor is how long a refused batch is expected again: clients give up after
+	// missedFor is how long the retry of a rejected batch is expected. Clients stop retrying after
 	// two minutes (delivery.timeout.ms).
 	missedFor = 2 * time.Minute
-	// behindFor is how long what was on its way behind a refused batch may take to arrive.
+	// behindFor is how long batches pipelined behind a rejected batch may take to arrive.
 	behindFor = 10 * time.Second
 	// maxMissed bounds the batches that are remembered, each of which takes about 100 bytes.
 	maxMissed = 1 << 16
 )
 
-// NewMissed returns a memory that goes by a clock.
+// NewMissed returns an empty tracker that uses the given clock.
 func NewMissed(now func() time.Time) *Missed {
 	return &Missed{now: now, first: make(map[missedKey]missedBatch)}
 }
 
-// Note takes in that a batch was refused and will come again.
+// Note records that a batch was rejected and will be retried.
 func (m *Missed) Note(at Origin, b batch.Batch) {
 	if len(b) < batch.HeaderSize || b.ProducerID() < 0 || b.BaseSequence() < 0 {
 		return
@@ -74,7 +74,7 @@ func (m *Missed) Note(at Origin, b batch.Batch) {
 	m.count.Store(int32(len(m.first))) //nolint:gosec // at most maxMissed
 }
 
-// forget makes room for many: what is not expected any more goes, or else anything.
+// forget evicts expired batches, then arbitrary ones, until the map is less than 3/4 full.
 func (m *Missed) forget(now time.Time) {
 	for key, b := range m.first {
 		if !now.Before(b.until) {
@@ -89,8 +89,8 @@ func (m *Missed) forget(now time.Time) {
 	}
 }
 
-// end forgets all once nothing is expected any more: who gave up would cost each batch a
-// lock for ever. The lock is held.
+// end clears the map once all batches have expired. Otherwise a client that never retried would
+// make every later batch take the lock. The caller holds mu.
 func (m *Missed) end() {
 	if !m.now().Before(m.until) {
 		clear(m.first)
@@ -98,7 +98,7 @@ func (m *Missed) end() {
 	}
 }
 
-// Appended takes in that a batch was appended, so that it is not expected any more.
+// Appended records that a batch was appended, so its retry is no longer expected.
 func (m *Missed) Appended(at Origin, b batch.Batch) {
 	if m.count.Load() == 0 {
 		return
@@ -113,14 +113,14 @@ func (m *Missed) Appended(at Origin, b batch.Batch) {
 	}
 }
 
-// Before tells if an earlier batch of the same producer is expected again.
+// Before reports whether the retry of an earlier batch of the same producer is expected.
 func (m *Missed) Before(at Origin, b batch.Batch) bool { return m.before(at, b, 0) }
 
-// Behind tells if a batch was on its way behind one that was refused just now: its client did
-// nothing wrong, and sends both again.
+// Behind reports whether a batch was pipelined behind one that was just rejected. Its client is not
+// at fault and will retry both.
 func (m *Missed) Behind(at Origin, b batch.Batch) bool { return m.before(at, b, missedFor-behindFor) }
 
-// before tells if an earlier batch is expected for longer than left.
+// before reports whether an earlier batch is expected and expires more than left from now.
 func (m *Missed) before(at Origin, b batch.Batch, left time.Duration) bool {
 	if m == nil || m.count.Load() == 0 || b.BaseSequence() <= 0 {
 		return false

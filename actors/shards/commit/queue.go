@@ -12,8 +12,8 @@ import (
 	"chronik/cluster/shardfsm"
 )
 
-// Proposer hands an entry to Raft. An error means that nothing was proposed;
-// else cmd, which began as a [raft.NewCommand], belongs to Raft.
+// Proposer passes an entry to Raft. An error means that nothing was proposed. Otherwise Raft owns
+// cmd, which must come from [raft.NewCommand].
 type Proposer interface {
 	Propose(token uint64, cmd []byte) error
 	Close()
@@ -22,35 +22,35 @@ type Proposer interface {
 // Options configure a [Queue].
 type Options struct {
 	ShardID uint64
-	// EntryBytes is the size at which an entry is proposed while another is
-	// on its way; a single larger batch travels alone. 0 means 512 KiB.
+	// EntryBytes is the size at which an entry is proposed even if others are in flight. A larger
+	// batch gets its own entry. 0 means 512 KiB.
 	EntryBytes int
-	// WindowBytes bounds the bytes proposed and unresolved, where batches larger than
-	// EntryBytes make large entries. 0 means 16 MiB.
+	// WindowBytes bounds the bytes in flight, which matters when batches exceed EntryBytes. 0 means
+	// 16 MiB.
 	WindowBytes int
 	// WindowEntries bounds the entries proposed and unresolved. 0 means 16.
 	WindowEntries int
-	// Eager is how many entries may be on their way before an entry below
-	// EntryBytes waits for one of them. 0 means 8: what comes during an fsync has been
-	// proposed when it ends, so that the next write need not wait for apply.
+	// Eager is how many entries may be in flight before an entry smaller than EntryBytes has to
+	// wait. 0 means 8: appends that arrive during an fsync are already proposed when it ends, so
+	// the next write need not wait for apply.
 	Eager int
 	// NewProposer creates the queue's access to Raft. onLost reports proposals
 	// that Raft has dropped; it may be called on any goroutine.
 	NewProposer func(onLost func(token uint64)) Proposer
-	// Leader returns who leads the shard now, as Raft sees it. The queue asks
-	// when it starts; later changes reach it as messages.
+	// Leader returns the shard's current leader according to Raft. The queue calls it at startup;
+	// later changes arrive as messages.
 	Leader func() raft.LeaderInfo
-	// Full tells if the disk is nearly full. As with Leader, the queue asks when it
-	// starts. Nil means that it never is at that time.
+	// Full reports whether the disk is nearly full. Like Leader, it is called at startup. nil means
+	// not full.
 	Full func() bool
-	// Doubtful tells if the clock may be wrong. A shard's time never goes back (R5), so that
-	// one entry from next year would keep its producers until then, and records behind
-	// markers: entries bear no time meanwhile. Nil means that it is right.
+	// Doubtful reports whether the wall clock may be wrong, in which case entries carry no time. A
+	// shard's time never decreases (R5), so one entry dated next year would keep its producers, and
+	// records behind markers, until then. nil means that the clock is correct.
 	Doubtful func() bool
 	// Role is where the queue publishes the shard's role.
 	Role *RoleCell
-	// OnRole is called on the queue's turn after the published role changed;
-	// it must only hand the value over.
+	// OnRole is called on the queue's turn after the published role has changed. It must only
+	// forward the value.
 	OnRole  func(Role)
 	Metrics *Metrics
 }
@@ -68,8 +68,8 @@ type phase int
 const (
 	// following: another node leads; nothing is proposed.
 	following phase = iota
-	// fencing: this node leads and waits for its fence to apply. Nothing else
-	// is proposed, what comes in is kept.
+	// fencing: this node leads and waits for its fence to be applied. New operations are queued but
+	// not proposed.
 	fencing
 	// leading: appends are proposed.
 	leading
@@ -77,24 +77,21 @@ const (
 
 // Timers of the queue.
 const (
-	// sweepInterval is how often deadlines are looked at while operations are
-	// queued or on their way.
+	// sweepInterval is how often deadlines are checked while operations are queued or in flight.
 	sweepInterval = 250 * time.Millisecond
-	// retryInterval is how long the queue waits before it proposes again what
-	// Raft did not take.
+	// retryInterval is the delay before a proposal that Raft rejected is retried.
 	retryInterval = 10 * time.Millisecond
-	// orphanTimeout is how long a queue that leads no more waits for the new
-	// leader's fence to tell what became of its proposals. Without news, as on
-	// a node that is cut off, they are answered with an unknown outcome, so
-	// that clients turn to another node long before their own deadline.
+	// orphanTimeout is how long a deposed leader waits for the new leader's fence to resolve its
+	// proposals. If none arrives, as on a partitioned node, they fail with an unknown outcome, so
+	// that clients switch to another node well before their own deadline.
 	orphanTimeout = time.Second
-	// lossTimeout is how long nothing may be applied until the oldest proposal is taken
-	// for lost: a replica with too many messages loses some and tells nobody. If others
-	// come after it, their refusal tells earlier. A wrong guess costs an entry and a pause.
+	// lossTimeout is how long apply may be idle before the oldest proposal is presumed lost. An
+	// overloaded replica drops messages without reporting it. If later proposals follow, their
+	// rejection reveals the loss sooner. A false positive costs one entry and a pause.
 	lossTimeout = 2 * time.Second
 )
 
-// flight is one entry that was proposed and is not resolved.
+// flight is an entry that was proposed and is not yet resolved.
 type flight struct {
 	token uint64
 	term  uint64
@@ -121,14 +118,14 @@ type Queue struct {
 	full  bool // the disk is nearly full
 	clock appendClock
 
-	lanes    lanes
-	flights  []*flight     // in the order of proposal
-	lastApplied    time.Duration // when something was applied last
-	inBytes  int
-	free     []*flight
-	builder  entry.Builder
-	unsent   *flight // built, but Raft did not take it yet
-	watchers watchers
+	lanes       lanes
+	flights     []*flight     // in the order of proposal
+	lastApplied time.Duration // time of the last apply
+	inBytes     int
+	free        []*flight
+	builder     entry.Builder
+	unsent      *flight // built, but not yet accepted by Raft
+	watchers    watchers
 
 	sweep, retry     *runtime.Timer
 	orphans          *runtime.Timer
@@ -141,7 +138,7 @@ type (
 	orphaned struct{}
 )
 
-// New creates a queue; it is the actor's producer.
+// New returns a new instance of the actor.
 func New(opts Options) *Queue {
 	opts.EnsureDefaults()
 	return &Queue{opts: opts}
@@ -161,11 +158,11 @@ func (q *Queue) Started(ctx *runtime.Context) {
 	q.leaderChanged(leader)
 }
 
-// Stopping implements runtime.Stopper: everything unanswered is answered.
+// Stopping implements runtime.Stopper. It fails all pending operations.
 func (q *Queue) Stopping(*runtime.Context) { q.settleAll() }
 
-// Abandon implements runtime.Abandoner: what a queue held when it panicked is
-// answered like at a stop. Its successor starts from Raft's present leader.
+// Abandon implements runtime.Abandoner. It fails all pending operations, as Stopping does. The next
+// instance starts from Raft's current leader.
 func (q *Queue) Abandon(*runtime.Context, error) { q.settleAll() }
 
 func (q *Queue) settleAll() {
@@ -226,7 +223,7 @@ func (q *Queue) Drained(ctx *runtime.Context) {
 	}
 }
 
-// waits tells if some operation has no answer yet, or if it is said that one has none.
+// waits reports whether an operation is pending, or the role cell still says that one is.
 func (q *Queue) waits() bool {
 	return q.lanes.ops > 0 || len(q.flights) > 0 || q.unsent != nil || q.opts.Role.Oldest() != 0
 }
@@ -252,7 +249,8 @@ func (q *Queue) accept(op *Op, now time.Duration) {
 	}
 }
 
-// pump proposes entries while the window allows and waiting is not better.
+// pump proposes entries while the window allows it and there is no reason to wait for a larger
+// entry.
 func (q *Queue) pump(ctx *runtime.Context) {
 	for q.phase == leading && q.unsent == nil && q.lanes.ops > 0 {
 		if len(q.flights) >= q.opts.WindowEntries {
@@ -297,8 +295,8 @@ func (q *Queue) build(ctx *runtime.Context) *flight {
 	return f
 }
 
-// begin has the builder write a flight's entry, with about size bytes of items, into
-// memory of its own, where it stays: it is what Raft, links and tails refer to.
+// begin starts building a flight's entry, with about size bytes of items, in a new buffer. The
+// buffer is never reused, because Raft, peer links and tails reference it.
 func (q *Queue) begin(ctx *runtime.Context, f *flight, size int) {
 	h := entry.Header{Term: f.term, Run: f.run, Seq: f.seq}
 	nowMs := q.clock.advance(ctx.Now().UnixMilli(), f.ops)
@@ -313,15 +311,15 @@ func (q *Queue) end(f *flight) {
 	f.bytes = len(f.cmd)
 }
 
-// addControl adds an item that this program made itself: one that the format
-// does not take is a bug, and the entry is refused as a whole by the machine.
+// addControl adds an internally generated item. An item that cannot be encoded is a bug, and the
+// state machine then rejects the whole entry.
 func (q *Queue) addControl(ctx *runtime.Context, item entry.Item) {
 	if err := q.builder.Add(item); err != nil {
 		ctx.Logger().Error().Err(err).Msg("bug: control item out of range")
 	}
 }
 
-// newFlight takes the next token and the present position.
+// newFlight returns a flight with the next token and the current (term, run, seq).
 func (q *Queue) newFlight(ctx *runtime.Context) *flight {
 	var f *flight
 	if n := len(q.free); n > 0 {
@@ -340,8 +338,8 @@ func (q *Queue) recycle(f *flight) {
 	q.free = append(q.free, f)
 }
 
-// propose hands the built entry to Raft. If Raft does not take it, the entry
-// is kept as it is and proposed again soon: its place in the run is taken.
+// propose passes the built entry to Raft. If Raft rejects it, the entry is kept unchanged and
+// retried, because its sequence number in the run is already assigned.
 func (q *Queue) propose(ctx *runtime.Context, f *flight) bool {
 	err := q.proposer.Propose(f.token, f.cmd)
 	if err != nil {
@@ -399,7 +397,7 @@ func (q *Queue) requeue(f *flight) {
 	q.recycle(f)
 }
 
-// resume proposes what Raft did not take before, or the fence that is due.
+// resume proposes the entry that Raft rejected earlier, or the pending fence.
 func (q *Queue) resume(ctx *runtime.Context) {
 	if q.closed || q.phase == following {
 		return
@@ -410,8 +408,8 @@ func (q *Queue) resume(ctx *runtime.Context) {
 			return
 		}
 		if f == nil || !q.isFence(f) {
-			// Also instead of an entry of the run that has ended: it would be
-			// refused, and nobody would be left to propose the fence.
+			// The fence also replaces an unsent entry of the ended run. That entry would be
+			// rejected, and nothing would then trigger the fence.
 			q.fence(ctx)
 			return
 		}
@@ -422,7 +420,7 @@ func (q *Queue) resume(ctx *runtime.Context) {
 	}
 }
 
-// isFence tells if f is the fence that the queue waits for.
+// isFence reports whether f is the fence that the queue is waiting for.
 func (q *Queue) isFence(f *flight) bool {
 	return f.fence && f.term == q.term && f.run == q.run
 }
@@ -438,7 +436,7 @@ func (q *Queue) lost(token uint64) {
 	q.opts.Metrics.lost.Inc()
 	f := q.flights[i]
 	if f.term != q.term || q.phase == following {
-		return // the fence of the term that took over will tell
+		return // the next term's fence will resolve it
 	}
 	if f.fence {
 		q.flights = append(q.flights[:i], q.flights[i+1:]...)
@@ -455,7 +453,7 @@ func (q *Queue) lost(token uint64) {
 	}
 }
 
-// startRun stops proposing and has the next turn fence the run off.
+// startRun stops proposing and schedules the fence that starts the next run.
 func (q *Queue) startRun() {
 	q.phase = fencing
 	q.run++
@@ -498,7 +496,7 @@ func (q *Queue) entryApplied(e *AppliedEntry, items []AppliedItem) {
 			continue
 		}
 		if e.Outcome != shardfsm.Applied {
-			// Refused: something before it was lost. The fence decides.
+			// Rejected because an earlier entry was lost. The fence will resolve it.
 			if q.phase == leading && f.term == q.term && f.run == q.run {
 				q.startRun()
 			}
@@ -510,9 +508,9 @@ func (q *Queue) entryApplied(e *AppliedEntry, items []AppliedItem) {
 	}
 }
 
-// fenceRefused goes on to a later run: the shard is already at this one or a
-// later one. A queue that was restarted after a panic meets this, because it
-// does not know how many runs its predecessor has started in the term.
+// fenceRefused skips to a later run, because the shard has already reached this one. This happens
+// after a panic: the restarted queue does not know how many runs its predecessor started in the
+// term.
 func (q *Queue) fenceRefused(e *AppliedEntry) {
 	if q.phase != fencing || e.Term != q.term || e.Run != q.run {
 		return
@@ -527,8 +525,8 @@ func (q *Queue) fenceRefused(e *AppliedEntry) {
 	q.retry.Reset(retryInterval)
 }
 
-// maxRunStep bounds the growth of the steps in which a restarted queue looks
-// for a run that the shard has not seen.
+// maxRunStep caps the exponentially growing step with which a restarted queue searches for an
+// unused run.
 const maxRunStep = 1 << 16
 
 func (q *Queue) removeFlight(i int) {
@@ -554,14 +552,13 @@ func (q *Queue) complete(f *flight, items []AppliedItem) {
 	q.opts.Metrics.committed.Add(float64(len(f.ops)))
 }
 
-// fenceApplied settles every flight before the fence: it is not applied, so
-// it never will be.
+// fenceApplied resolves every flight that precedes the fence. These were not applied, so they never
+// will be.
 func (q *Queue) fenceApplied(ctx *runtime.Context, e *AppliedEntry) {
 	q.clock.noteShard(e.TimeMs)
 	if e.Term > q.term {
-		// Another node leads, although Raft's news of it is still on its way.
-		// What would be proposed from here on in the old term is refused, with
-		// no fence to come that would settle it.
+		// Another node leads, although Raft's notification has not arrived yet. Further proposals
+		// in the old term would be rejected, with no later fence to resolve them.
 		q.follow(raft.LeaderInfo{Term: e.Term})
 	}
 	if q.phase != following && e.Term == q.term && e.Run > q.run {
@@ -590,7 +587,7 @@ func (q *Queue) fenceApplied(ctx *runtime.Context, e *AppliedEntry) {
 		q.requeue(d)
 	}
 	if q.phase == fencing && e.Term == q.term && e.Run == q.run {
-		q.unsentBack() // the very fence, if a predecessor's was the same
+		q.unsentBack() // may be this same fence, if a predecessor proposed an identical one
 		q.phase = leading
 		q.publish(Role{Term: q.term, Leader: q.opts.Role.Load().Leader, Local: true, Ready: true})
 		if e.Run == 0 {
@@ -623,8 +620,8 @@ func (q *Queue) leaderChanged(m raft.LeaderInfo) {
 	}
 }
 
-// follow stops proposing. What is not proposed is answered, what is proposed
-// waits for the new leader's fence.
+// follow stops proposing. Queued operations fail, and proposed ones wait for the new leader's
+// fence.
 func (q *Queue) follow(m raft.LeaderInfo) {
 	q.term = m.Term
 	q.publish(Role{Term: m.Term, Leader: m.LeaderID})
@@ -637,25 +634,25 @@ func (q *Queue) follow(m raft.LeaderInfo) {
 	}
 }
 
-// restored answers everything that was proposed. A fence that comes later would
-// say of it that it was not applied, but it may be part of the new state (R3).
+// restored fails all proposed operations with an unknown outcome. A later fence would report them
+// as not applied, but they may be part of the installed snapshot (R3).
 func (q *Queue) restored() {
 	q.failInFlight()
 	if q.phase == fencing {
-		q.retry.Reset(retryInterval) // the fence was among it
+		q.retry.Reset(retryInterval) // the fence was dropped too
 	}
 	q.watchers.wakeAll()
 }
 
-// failOrphans answers what was proposed while this node led, if it still does
-// not lead again and no other leader's fence has told the outcome.
+// failOrphans fails the proposals of a former leadership, if this node is still a follower and no
+// other leader's fence has resolved them.
 func (q *Queue) failOrphans() {
 	if q.phase == following {
 		q.failInFlight()
 	}
 }
 
-// failInFlight answers what was proposed: its outcome is not known.
+// failInFlight fails all proposed operations with ErrUnknownOutcome.
 func (q *Queue) failInFlight() {
 	for _, f := range q.flights {
 		q.failOps(f.ops, ErrUnknownOutcome)
@@ -673,7 +670,7 @@ func (q *Queue) storageState(full bool) {
 	}
 }
 
-// sweepDeadlines answers operations whose deadline has passed.
+// sweepDeadlines fails operations whose deadline has passed.
 func (q *Queue) sweepDeadlines(ctx *runtime.Context) {
 	q.sweeping = false
 	now := ctx.Elapsed()
@@ -695,9 +692,9 @@ func (q *Queue) sweepDeadlines(ctx *runtime.Context) {
 	}
 }
 
-// detectLoss takes the oldest entry of the present run for lost if nothing has been applied
-// for too long: on a slow disk or link many may wait for longer, one after the other.
-// Entries of runs before wait for the fence.
+// detectLoss presumes the oldest entry of the current run lost if nothing has been applied for
+// lossTimeout. The entry's age alone is not enough: on a slow disk or link, many queued entries may
+// wait longer. Entries of earlier runs wait for the fence.
 func (q *Queue) detectLoss(now time.Duration) {
 	i := slices.IndexFunc(q.flights, func(f *flight) bool { return f.term == q.term && f.run == q.run })
 	if i >= 0 && now-max(q.flights[i].at, q.lastApplied) >= lossTimeout {
@@ -705,7 +702,7 @@ func (q *Queue) detectLoss(now time.Duration) {
 	}
 }
 
-// publishOldest tells since when an outcome is waited for.
+// publishOldest publishes the proposal time of the oldest unresolved entry.
 func (q *Queue) publishOldest() {
 	var at time.Duration
 	if len(q.flights) > 0 {
@@ -714,8 +711,8 @@ func (q *Queue) publishOldest() {
 	q.opts.Role.oldest.Store(int64(at))
 }
 
-// timeOut answers an entry's late operations. The entry forgets them: their
-// owners may reuse them at once.
+// timeOut fails an entry's expired operations and removes them from the flight, because their
+// owners may reuse them immediately.
 func (q *Queue) timeOut(f *flight, late func(*Op) bool) {
 	for i, op := range f.ops {
 		if op != nil && late(op) {

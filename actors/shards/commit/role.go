@@ -11,11 +11,10 @@ type Role struct {
 	Term uint64
 	// Leader is the leader's replica id, 0 if it is unknown.
 	Leader uint64
-	// Local tells that this node leads the shard.
+	// Local is set if this node leads the shard.
 	Local bool
-	// Ready tells that everything earlier leaders committed is applied here:
-	// the fence that starts the term has been applied (R7). Only a ready
-	// leader may serve.
+	// Ready is set once the term's first fence has been applied, and with it everything that
+	// earlier leaders committed (R7). Only a ready leader may serve.
 	Ready bool
 }
 
@@ -26,11 +25,11 @@ type RoleCell struct {
 	oldest atomic.Int64 // nanoseconds
 }
 
-// Oldest returns when the oldest entry was proposed that has no outcome yet, by
-// [runtime.Context.Elapsed], 0 if there is none. It may be a quarter of a second old.
+// Oldest returns when the oldest unresolved entry was proposed, as a [runtime.Context.Elapsed]
+// time, or 0 if there is none. The value may be 250 ms out of date.
 func (c *RoleCell) Oldest() time.Duration { return time.Duration(c.oldest.Load()) }
 
-// Load returns the present role; never nil.
+// Load returns the current role, never nil.
 func (c *RoleCell) Load() *Role {
 	if r := c.p.Load(); r != nil {
 		return r

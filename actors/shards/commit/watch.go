@@ -5,19 +5,19 @@ import (
 	"slices"
 )
 
-// watchers are the readers that wait for a change, by partition. One comes and goes at the same
-// cost however many there are.
+// watchers holds the readers that wait for a change, by partition. Adding and removing a reader
+// costs the same for any number of readers.
 type watchers struct {
 	byPartition map[uint64]waiting
-	// wide are those of many partitions: to find them in one is cheaper than to enter and
-	// delete them in all, which the queue's appends would wait for.
+	// wide holds the readers of many partitions. Searching one list is cheaper than inserting and
+	// deleting them for every partition, which would delay appends.
 	wide waiting
 }
 
-// waiting is a list of readers, each of which knows where it stands in it.
+// waiting is a list of readers, each of which records its position in it.
 type waiting []seat
 
-// seat is a reader's place in a list; it is noted in watch.at[n].
+// seat is a reader's entry in a list; its position is stored in watch.at[n].
 type seat struct {
 	watch *Watch
 	n     int
@@ -28,8 +28,8 @@ func (l waiting) with(m *Watch) waiting {
 	return append(l, seat{m, len(m.at) - 1})
 }
 
-// without takes a seat out, if it is the reader's: a queue that has started anew is told of readers
-// that it never had.
+// without removes a reader's entry if it is present. A restarted queue receives withdrawals of
+// readers that it never registered.
 func (l waiting) without(m *Watch, n int) waiting {
 	i, last := m.at[n], len(l)-1
 	if i > last || l[i] != (seat{m, n}) {
@@ -111,7 +111,7 @@ func (w *watchers) remove(m *Watch) {
 }
 
 func (w *watchers) wakeAll() {
-	for _, p := range slices.Sorted(maps.Keys(w.byPartition)) { // in the same order each time a seed is run
+	for _, p := range slices.Sorted(maps.Keys(w.byPartition)) { // sorted to keep simulations deterministic
 		w.fireAll(w.byPartition[p])
 	}
 	clear(w.byPartition)

@@ -16,23 +16,22 @@ import (
 type Options struct {
 	Source Source
 	Target Target
-	// Propose proposes a metadata command and waits for its result; a refusal
-	// is an error.
+	// Propose proposes a metadata command and waits for its result. A rejection is an error.
 	Propose func(ctx context.Context, cmd metafsm.Command) (metafsm.Result, error)
-	// BytesPerSecond bounds what all moves to this node's shards import, until
-	// they are sealed; 0 means 64 MiB.
+	// BytesPerSecond limits the combined import rate of all unsealed moves to this node's shards; 0
+	// means 64 MiB.
 	BytesPerSecond int64
-	// ChunkBytes is how much is pulled and imported at once; 0 means a quarter of
-	// what the rate allows in a second, between 64 KiB and 1 MiB.
+	// ChunkBytes is the size of one pull and import; 0 means a quarter of BytesPerSecond, clamped
+	// to between 64 KiB and 1 MiB.
 	ChunkBytes int
-	// Concurrency is how many moves are worked on at a time; 0 means 2.
+	// Concurrency is the number of moves that run at the same time; 0 means 2.
 	Concurrency int
-	// Progress is where the actor tells how far its moves are; nil means nowhere.
+	// Progress receives the status of the moves; nil discards it.
 	Progress *Progress
-	// Run runs a job beside the actor; nil means a new goroutine.
+	// Run runs a job outside the actor; nil means a new goroutine.
 	Run func(job func())
-	// Resume is called when an instance starts, to send it the present facts:
-	// one that takes a failed one's place has missed the news.
+	// Resume is called when an instance starts and must send it the current state, because a
+	// restarted instance has missed earlier events.
 	Resume func(self *runtime.Ref)
 }
 
@@ -68,7 +67,7 @@ func (*stepDone) MessageClass() runtime.Class { return runtime.Reliable }
 const (
 	// stepTimeout bounds one step.
 	stepTimeout = 30 * time.Second
-	// retryPause is the time after a step that failed.
+	// retryPause is the delay after a failed step.
 	retryPause = 250 * time.Millisecond
 )
 
@@ -79,20 +78,20 @@ type Actor struct {
 	timer *runtime.Timer
 	image *metafsm.Image
 	leads map[uint64]bool
-	busy  map[uint64]bool      // new ids with a step under way
-	pause map[uint64]time.Time // new ids that wait
+	busy  map[uint64]bool      // new IDs with a running step
+	pause map[uint64]time.Time // earliest next step, by new ID
 	// copies are the origins of the imports, by new id.
 	copies map[uint64]*copying
-	free   clock // of all imports
-	// slowed are the rates of the moves that are throttled, and slow is their clock.
+	free   clock // paces all imports
+	// slowed holds the rates of throttled moves, and slow paces them.
 	slowed map[uint64]int64
 	slow   clock
 
-	ctx    context.Context //nolint:containedctx // ends the steps under way
+	ctx    context.Context //nolint:containedctx // cancels the running steps
 	cancel context.CancelFunc
 }
 
-// New creates the actor; it is the actor's producer.
+// New returns a new instance of the actor.
 func New(opts Options) *Actor {
 	opts.EnsureDefaults()
 	a := &Actor{opts: opts, leads: make(map[uint64]bool), busy: make(map[uint64]bool), pause: make(map[uint64]time.Time), copies: make(map[uint64]*copying)}
@@ -120,7 +119,7 @@ func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 		if a.image == nil || m.Image.Version() >= a.image.Version() {
 			a.image = m.Image
 			if slowed := throttles(m.Image); !maps.Equal(slowed, a.slowed) {
-				a.slowed, a.slow = slowed, clock{} // another rate holds at once
+				a.slowed, a.slow = slowed, clock{} // a new rate takes effect immediately
 			}
 			a.forget()
 		}
@@ -146,7 +145,7 @@ func (a *Actor) Drained(ctx *runtime.Context) {
 			continue
 		}
 		due := a.pause[m.NewID]
-		if m.Phase == metafsm.MovePulling { // a sealed partition waits for nothing
+		if m.Phase == metafsm.MovePulling { // a sealed move is never throttled
 			due = later(due, a.free.free)
 			if _, slowed := a.slowed[m.NewID]; slowed {
 				due = later(due, a.slow.free)
@@ -173,7 +172,7 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// start runs one step of a move beside the actor.
+// start runs one step of a move outside the actor.
 func (a *Actor) start(m *metafsm.Move, now time.Time) {
 	a.busy[m.NewID] = true
 	a.opts.Progress.begin(m.NewID, now)
@@ -209,7 +208,7 @@ func (a *Actor) done(ctx *runtime.Context, m *stepDone) {
 	switch {
 	case m.out.done:
 		ctx.Logger().Info().Uint64("partition_id", m.id).Msg("partition moved")
-		a.pause[m.id] = now.Add(retryPause) // until the image says so
+		a.pause[m.id] = now.Add(retryPause) // until the image shows the move as finished
 	case m.err != nil:
 		a.pause[m.id] = now.Add(retryPause)
 		if !errors.Is(m.err, context.Canceled) && m.err.Error() != before.Problem {
@@ -218,7 +217,7 @@ func (a *Actor) done(ctx *runtime.Context, m *stepDone) {
 	}
 }
 
-// forget drops what is known of moves that are over.
+// forget drops the state of finished moves.
 func (a *Actor) forget() {
 	live := make(map[uint64]bool)
 	for _, m := range a.image.Moves() {

@@ -1,14 +1,13 @@
-// Package mover holds the actor that moves partitions between shards (R17).
+// Package mover moves partitions between shards (R17).
 //
-// Every node runs one; it drives the moves to shards that its node leads. The
-// records go through the new shard's own Raft log: the actor pulls them from the
-// old shard and proposes them as imports, so that the new shard replicates,
-// checkpoints and snapshots them like any others. When little is missing, the old
-// shard seals its incarnation, the rest follows, the new one is opened with the
-// sealed state, and the metadata say that the partition is there.
+// Every node runs one [Actor], which drives the moves whose target shard the node leads. It pulls
+// records from the source shard and proposes them as imports to the target shard's Raft log, so
+// they are replicated, checkpointed and snapshotted like any other records. When the copy has
+// caught up, the source shard seals the partition, the remaining records are copied, the target
+// opens the partition with the sealed state, and the metadata records the new location.
 //
-// It is level-triggered: each step looks at what the metadata and the new shard
-// say and does the next thing, so a move goes on wherever the new shard is led.
-// Every proposal names the move by the partition's new id, which is never given
-// twice; what comes late is refused by the state machines.
+// The actor is level-triggered: each step derives the next action from the metadata and the target
+// shard's state, so a move continues on whichever node leads the target. Every proposal identifies
+// the move by the partition's new ID, which is never reused, so the state machines reject stale
+// proposals.
 package mover

@@ -7,26 +7,25 @@ import (
 	"chronik/cluster/replica"
 )
 
-// Source is the shard that a partition leaves. Methods block until ctx ends and
-// are called on the actor's jobs.
+// Source is the shard that a partition leaves. Its methods are called from the actor's jobs and may
+// block until ctx ends.
 type Source interface {
-	// Pull returns a part of the partition's log from the offset from on, and
-	// says if the leader of the shard has told it. See replica.Data.Pull.
+	// Pull returns a chunk of the partition's log starting at offset from, and reports whether the
+	// shard's leader served it. See replica.Data.Pull.
 	Pull(ctx context.Context, m *metafsm.Move, from int64, maxBytes int) (c replica.Chunk, byLeader bool, err error)
-	// Seal fixes the partition's end and returns its state, which stays like
-	// this until the metadata say that the move was given up.
+	// Seal fixes the partition's end offset and returns its state. The state does not change unless
+	// the metadata records that the move was aborted.
 	Seal(ctx context.Context, m *metafsm.Move) (replica.Moved, error)
 }
 
-// Target is the shard that a partition goes to, which this node leads. Methods
-// that change something return when that was applied, or an error if it was not
-// or may not have been.
+// Target is the shard that a partition moves to; this node leads it. Mutating methods return once
+// the change is applied. An error means that it was not applied or that the outcome is unknown.
 type Target interface {
-	// Holding tells what the shard has of the partition.
+	// Holding returns the state of the partition in the shard.
 	Holding(m *metafsm.Move) replica.Holding
-	// Bytes returns about how many bytes of it there are.
+	// Bytes returns the approximate number of bytes imported.
 	Bytes(m *metafsm.Move) int64
-	// Prepare makes the partition one that takes imports.
+	// Prepare creates the partition in a state that accepts imports.
 	Prepare(ctx context.Context, m *metafsm.Move, start int64) error
 	// Import appends batches, back to back, in the given Raft term or not at all.
 	Import(ctx context.Context, m *metafsm.Move, term uint64, batches []byte) error

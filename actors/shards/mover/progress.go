@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// Status is how far a move is, as the node knows that leads the new shard.
+// Status is the progress of a move, as seen by the leader of the target shard.
 type Status struct {
 	NewID uint64 `msgpack:"new_id"`
-	// Bytes are here, Left are missing; about, and -1 if that is not known.
+	// Bytes have been copied and Left remain. Both are approximate, and -1 if unknown.
 	Bytes int64 `msgpack:"bytes"`
 	Left  int64 `msgpack:"left"`
 	// Rate is in bytes per second, over the last seconds.
 	Rate float64 `msgpack:"rate"`
-	// Problem says why the last step failed, empty if it did not.
+	// Problem is the error of the last step, or empty if it succeeded.
 	Problem string `msgpack:"problem"`
 }
 
@@ -26,14 +26,14 @@ type Progress struct {
 
 type moving struct {
 	Status
-	since time.Time // of the bytes that Rate was not told of
+	since time.Time // start of the period whose bytes are not yet in Rate
 	fresh int64
 }
 
-// ratePeriod is the time over which a rate is taken.
+// ratePeriod is the period over which Rate is measured.
 const ratePeriod = 2 * time.Second
 
-// begin notes that a step for a move begins.
+// begin records the start of a step.
 func (p *Progress) begin(id uint64, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -45,7 +45,7 @@ func (p *Progress) begin(id uint64, now time.Time) {
 	}
 }
 
-// note notes what a step has done.
+// note records the result of a step.
 func (p *Progress) note(id uint64, out *outcome, err error, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -69,7 +69,7 @@ func (p *Progress) note(id uint64, out *outcome, err error, now time.Time) {
 	}
 }
 
-// keep forgets all other moves.
+// keep drops all moves that are not in live.
 func (p *Progress) keep(live map[uint64]bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -80,7 +80,7 @@ func (p *Progress) keep(live map[uint64]bool) {
 	}
 }
 
-// Of returns the status of a move, false if this node has done nothing for it.
+// Of returns the status of a move, or false if this node has not worked on it.
 func (p *Progress) Of(newID uint64) (Status, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

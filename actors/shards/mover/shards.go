@@ -22,20 +22,20 @@ type Hosted struct {
 	Role  *commit.RoleCell
 }
 
-// Local gives moves what is on this node.
+// Local gives moves access to this node's metadata and shards.
 type Local struct {
 	Image func() *metafsm.Image
 	Shard func(id uint64) (Hosted, bool)
-	// Await waits until done is closed or ctx ends, whose error it returns then.
+	// Await waits until done is closed, or returns ctx's error if ctx ends first.
 	Await func(ctx context.Context, done <-chan struct{}) error
 }
 
-// Shards are the ends of moves that are on this node: it is the [Target] of those to shards
-// that it leads, and answers the sources of others.
+// Shards is the local side of moves. It is the [Target] for shards that this node leads, and it
+// serves the [Source] requests of other nodes.
 type Shards struct {
 	local Local
 	mu    sync.Mutex // guards lanes
-	// lanes are the places of the imports in their commit queues, by new id.
+	// lanes are the commit queue lanes of the imports, by new ID.
 	lanes map[uint64]*lane
 }
 
@@ -44,27 +44,26 @@ type lane struct {
 	commit.Lane
 }
 
-// NewShards returns the ends of moves on this node.
+// NewShards returns the local side of moves.
 func NewShards(local Local) *Shards { return &Shards{local: local, lanes: make(map[uint64]*lane)} }
 
 // pullBytesMax bounds what one call pulls, apart from a larger single batch.
 const pullBytesMax = 8 << 20
 
-// Pull returns records of a partition from the replica of its old shard on this node, and
-// tells if that leads. See [replica.Data.Pull].
+// Pull returns records from the local replica of a partition's source shard, and reports whether
+// that replica is the leader. See [replica.Data.Pull].
 func (s *Shards) Pull(shard, partition uint64, from int64, maxBytes int) (c replica.Chunk, leads bool, err error) {
 	h, ok := s.local.Shard(shard)
 	if !ok {
 		return c, false, fmt.Errorf("source node has no replica of shard %d", shard)
 	}
-	ready := h.Role.Load().Ready // before the log is looked at
+	ready := h.Role.Load().Ready // checked before the log is read
 	c, err = h.Data.Pull(partition, from, min(max(maxBytes, 0), pullBytesMax))
 	return c, ready && h.Role.Load().Ready, err
 }
 
-// Seal seals a partition whose shard this node leads, to become another one. The seal is
-// applied in this leader's term before the state is read: a node that has been deposed
-// cannot tell an older one.
+// Seal seals a partition for the move to newID; this node must lead its shard. The seal is applied
+// in this leader's term before the state is read, so a deposed leader cannot return stale state.
 func (s *Shards) Seal(ctx context.Context, partition, newID uint64) (replica.Moved, error) {
 	m := s.local.Image().Move(partition)
 	if m == nil || m.NewID != newID {
@@ -91,14 +90,14 @@ func (s *Shards) Seal(ctx context.Context, partition, newID uint64) (replica.Mov
 	return moved, nil
 }
 
-// itemError is a state machine's refusal of an item.
+// itemError is the state machine's rejection of an item.
 type itemError struct{ code shardfsm.Code }
 
 // Error names the code.
 func (e *itemError) Error() string { return "shard rejected the operation: " + e.code.String() }
 
-// apply proposes items to a shard, in order, and returns when all are answered: the first
-// error, or nil if all have taken effect. An error leaves open what became of the others.
+// apply proposes items to a shard in order and waits for all results. It returns the first error,
+// or nil if all took effect. After an error, the outcome of the other items is unknown.
 func (s *Shards) apply(ctx context.Context, queue *runtime.Ref, ops ...*commit.Op) error {
 	w := &outcomes{left: len(ops), ended: make(chan struct{})}
 	for i, op := range ops {
@@ -114,12 +113,12 @@ func (s *Shards) apply(ctx context.Context, queue *runtime.Ref, ops ...*commit.O
 	return w.err
 }
 
-// outcomes collects those of operations.
+// outcomes collects the results of several operations.
 type outcomes struct {
 	mu    sync.Mutex // guards the rest
 	left  int
 	err   error
-	ended chan struct{} // closed with the last one
+	ended chan struct{} // closed after the last result
 }
 
 // OpDone implements commit.Completer.
@@ -205,8 +204,8 @@ func (s *Shards) Import(ctx context.Context, m *metafsm.Move, term uint64, batch
 	return s.apply(ctx, to.Queue, ops...)
 }
 
-// lane returns the lane of a move's imports in a commit queue, which keeps it while
-// operations are under way. Those of other moves are forgotten with them.
+// lane returns the commit queue lane for a move's imports. The queue references it while operations
+// are in flight. Lanes of finished moves are dropped.
 func (s *Shards) lane(m *metafsm.Move, queue *runtime.Ref) *commit.Lane {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,9 +11,9 @@ import (
 	"chronik/wal/partlog"
 )
 
-// epochMargin is how far the new shard's epoch base is put above the leader epoch
-// that the old shard has when it is sealed: elections there in the meantime must
-// not bring an epoch that the new one does not exceed (R2).
+// epochMargin is how far the target's epoch base is set above the source's leader epoch at the time
+// of sealing. Later elections in the source must not produce an epoch that the target does not
+// exceed (R2).
 const epochMargin = 1024
 
 // EpochBaseAbove returns an epoch base whose leader epochs exceed an epoch.
@@ -21,22 +21,22 @@ func EpochBaseAbove(epoch int32) int32 {
 	return int32(min(int64(epoch)+epochMargin, math.MaxInt32-1))
 }
 
-// outcome is what a step has done.
+// outcome is the result of a step.
 type outcome struct {
 	bytes int64 // imported
-	have  int64 // about how many bytes are here, -1 if that is not known
-	left  int64 // about how many bytes are missing, -1 if that is not known
+	have  int64 // approximate bytes in the target, -1 if unknown
+	left  int64 // approximate bytes still to copy, -1 if unknown
 	paced bool  // the import counts against the rate
 	done  bool
 }
 
-// step does the next thing for a move. It touches nothing of an actor.
+// step performs the next action of a move. It does not access the actor's state.
 type step struct {
 	opts  *Options
 	m     *metafsm.Move
 	level uint32 // the cluster's feature level
 	copy  *copying
-	chunk int // bytes to pull and import at once
+	chunk int // bytes per pull and import
 	out   outcome
 }
 
@@ -115,7 +115,7 @@ func (s *step) proceed(ctx context.Context) error {
 	}
 }
 
-// pull imports the next part and tells if nothing was missing then.
+// pull imports the next chunk and reports whether the target has caught up.
 func (s *step) pull(ctx context.Context, h replica.Holding, maxBytes int) (level bool, err error) {
 	c, byLeader, err := s.opts.Source.Pull(ctx, s.m, h.End, maxBytes)
 	if err != nil {
@@ -132,7 +132,7 @@ func (s *step) pull(ctx context.Context, h replica.Holding, maxBytes int) (level
 	return byLeader && len(c.Batches) < maxBytes && s.opts.Target.Holding(s.m).End >= c.End, nil
 }
 
-// take imports a chunk, in the term in which the new shard held h or not at all.
+// take imports a chunk. The import succeeds only in the term in which h was read.
 func (s *step) take(ctx context.Context, h replica.Holding, c *replica.Chunk) error {
 	end, err := replica.EndOf(c.Batches)
 	if err != nil {
@@ -148,7 +148,7 @@ func (s *step) take(ctx context.Context, h replica.Holding, c *replica.Chunk) er
 	return nil
 }
 
-// seal has the old shard stop, and the metadata say so.
+// seal stops writes to the partition in the source shard and records that in the metadata.
 func (s *step) seal(ctx context.Context) error {
 	moved, err := s.opts.Source.Seal(ctx, s.m)
 	if err != nil {
@@ -163,7 +163,7 @@ func (s *step) noteSealed(ctx context.Context, moved replica.Moved) error {
 	})
 }
 
-// advance takes the move a step further in the metadata.
+// advance proposes the move's next phase to the metadata.
 func (s *step) advance(ctx context.Context, cmd *metafsm.AdvanceMove) error {
 	res, err := s.opts.Propose(ctx, cmd)
 	switch {
@@ -182,7 +182,7 @@ var (
 	errNothing = errors.New("source returned no records although some are missing")
 )
 
-// complete imports what is missing of a sealed partition and opens it.
+// complete imports the remaining records of a sealed partition and opens it.
 func (s *step) complete(ctx context.Context, h replica.Holding) error {
 	moved, err := s.opts.Source.Seal(ctx, s.m)
 	if err != nil {
@@ -211,8 +211,8 @@ func (s *step) complete(ctx context.Context, h replica.Holding) error {
 	return s.finish(ctx, s.opts.Target.Holding(s.m))
 }
 
-// finish tells the metadata that the partition is here. Its epoch base may have
-// been raised since it was opened.
+// finish records the completed move in the metadata. It first updates the epoch base if that was
+// raised after the partition was opened.
 func (s *step) finish(ctx context.Context, h replica.Holding) error {
 	if h.Held != replica.Open {
 		return errors.New("target shard has not opened the partition")

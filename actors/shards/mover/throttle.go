@@ -9,14 +9,13 @@ import (
 	"chronik/cluster/topicconfig"
 )
 
-// unthrottled is the rate of moves that no broker's configuration slows.
+// unthrottled is the rate of a move that no broker configuration limits.
 const unthrottled = math.MaxInt64
 
-// throttles returns the rate in bytes per second at which a node may import for each
-// move that is throttled, by new id. That is the lowest rate of the brokers whose replica
-// the topic lists: those that have the partition as leaders, those that get it as
-// followers (KIP-73). The nodes that drive such moves share it, since all of them may
-// bring records to the same broker.
+// throttles returns the import rate of each throttled move on one node, in bytes per second, by new
+// ID. The rate is the lowest among the brokers in the topic's throttled replica lists: source
+// brokers count as leaders, target brokers as followers (KIP-73). The nodes that drive throttled
+// moves share the rate, because all of them may send records to the same broker.
 func throttles(image *metafsm.Image) map[uint64]int64 {
 	var out map[uint64]int64
 	drivers := make(map[int32]bool)
@@ -30,7 +29,7 @@ func throttles(image *metafsm.Image) map[uint64]int64 {
 		}
 		out[m.NewID] = rate
 		if rs := image.Shard(m.To).Replicas; len(rs) > 0 {
-			drivers[rs[0].NodeID] = true // is to lead it
+			drivers[rs[0].NodeID] = true // the preferred leader
 		}
 	}
 	for id, rate := range out {
@@ -66,10 +65,10 @@ func throttleOf(image *metafsm.Image, m *metafsm.Move) int64 {
 	return rate
 }
 
-// clock spaces imports so that their bytes keep to a rate.
+// clock paces imports to a byte rate.
 type clock struct{ free time.Time }
 
-// longestPause lets a move go on now and then, however low its rate.
+// longestPause ensures that a move progresses, however low its rate.
 const longestPause = time.Hour
 
 func (c *clock) spend(now time.Time, bytes, perSecond int64) {

@@ -16,12 +16,12 @@ type Options struct {
 	Queue *runtime.Ref
 	// Role is the shard's role on this node.
 	Role *commit.RoleCell
-	// Damaged tells if the partition's files here are damaged; nil means never.
+	// Damaged reports whether the partition's local files are corrupt; nil means never.
 	Damaged func() bool
 }
 
-// ErrDamaged refuses appends to a partition whose files on this node are
-// damaged. They were not proposed.
+// ErrDamaged rejects an append to a partition whose local files are corrupt. The append was not
+// proposed.
 var ErrDamaged = errors.New("partition: log files on this node are corrupt")
 
 // Actor gates one partition. Its messages are *commit.Op, the appends of
@@ -34,12 +34,12 @@ type Actor struct {
 	elsewhere  bool
 }
 
-// Close makes the partition refuse every further append: it is deleted, or
-// Elsewhere: this node does not host it any more.
+// Close makes the partition reject all further appends. The partition was deleted or, if Elsewhere
+// is set, is no longer hosted on this node.
 type Close struct{ Elsewhere bool }
 
-// New creates the actor; it is the actor's producer. The lane outlives
-// restarts, because the queue may hold operations in it.
+// New returns a new instance of the actor. The lane outlives restarts, because the queue may hold
+// operations in it.
 func New(opts Options, lane *commit.Lane) *Actor { return &Actor{opts: opts, lane: lane} }
 
 // Receive implements runtime.Actor.
@@ -85,8 +85,8 @@ func (a *Actor) Drained(*runtime.Context) { a.flush() }
 // Stopping implements runtime.Stopper.
 func (a *Actor) Stopping(*runtime.Context) { a.flush() }
 
-// Abandon implements runtime.Abandoner: what had come in during the turn that
-// panicked is sent on, it is complete.
+// Abandon implements runtime.Abandoner. Appends accepted before the panic are complete, so they are
+// forwarded.
 func (a *Actor) Abandon(*runtime.Context, error) { a.flush() }
 
 func (a *Actor) flush() {

@@ -1,7 +1,8 @@
-// Package partition holds the actor in front of one partition.
+// Package partition provides the actor that admits appends to one partition, and the [Table] of
+// partitions that a node hosts.
 //
-// Every append to a partition passes its actor, which decides if the
-// partition may be written to here and now, and sends what came in during one
-// turn to the shard's commit queue in one message. The partition's log and
-// offsets belong to the shard's apply goroutine; this actor has neither.
+// Every append passes through the partition's actor. The actor checks that the partition is
+// writable on this node and forwards the appends of one turn to the shard's commit queue in one
+// message. The partition's log and offsets belong to the shard's apply goroutine, not to this
+// actor.
 package partition

@@ -10,9 +10,8 @@ import (
 	"chronik/wal/partlog"
 )
 
-// Handle is how the rest of the node reaches a partition that it hosts. It
-// lives as long as the partition is hosted here; all fields but the log are
-// fixed.
+// Handle gives the rest of the node access to a hosted partition. It is valid while the node hosts
+// the partition. All fields except the log are immutable.
 type Handle struct {
 	ID    uint64
 	Shard uint64
@@ -25,8 +24,8 @@ type Handle struct {
 	FindLog func(id uint64) *partlog.Log
 	// Traffic counts what clients write and read here.
 	Traffic Traffic
-	// Diverged tells if the shard's replica here has another state than most
-	// others and must serve nothing (R5). nil means never.
+	// Diverged reports whether the local replica's state differs from the majority's, in which case
+	// it must not serve (R5). nil means never.
 	Diverged func() bool
 
 	log    atomic.Pointer[partlog.Log]
@@ -34,13 +33,13 @@ type Handle struct {
 	once   sync.Once
 }
 
-// Traffic is what went through a partition since somebody took notice of it.
+// Traffic counts a partition's client traffic since the counters were last collected.
 type Traffic struct {
 	RecordsIn, BytesIn, RecordsOut, BytesOut atomic.Int64
 }
 
-// MarkOpen tells those who wait that the partition can be written to. It is
-// called by the owner of the handle when the shard has opened the partition.
+// MarkOpen wakes the callers that wait for the partition to become writable. The handle's owner
+// calls it when the shard has opened the partition.
 func (h *Handle) MarkOpen() { h.once.Do(func() { close(h.opened) }) }
 
 // Log returns the partition's log, or nil while the replica has none. Until [Handle.IsOpen], a move
@@ -56,7 +55,7 @@ func (h *Handle) Log() *partlog.Log {
 	return l
 }
 
-// Offline tells if the partition must not be served here at all.
+// Offline reports whether this node must not serve the partition.
 func (h *Handle) Offline() bool { return h.Diverged != nil && h.Diverged() }
 
 // LeaderEpoch returns the partition's leader epoch under a role of its shard.
@@ -70,13 +69,13 @@ const (
 	tableChunk     = 1 << tableChunkBits
 )
 
-// Table finds the handles of hosted partitions by partition id. Ids are given
-// out densely, so it is an array of chunks: a lookup is two loads without a
-// lock and without an allocation. Writes are serialized by their caller.
+// Table maps partition IDs to the handles of hosted partitions. IDs are assigned densely, so the
+// table is an array of chunks: a lookup takes two loads, no lock and no allocation. The caller
+// serializes writes.
 type Table struct {
 	chunks atomic.Pointer[[]*tableBlock]
 	grow   sync.Mutex    // guards replacing chunks, and added
-	added  chan struct{} // closed at the next Put, if somebody waits
+	added  chan struct{} // closed by the next Put; nil without waiters
 }
 
 type tableBlock [tableChunk]atomic.Pointer[Handle]
@@ -94,7 +93,7 @@ func (t *Table) Get(id uint64) *Handle {
 	return b[id&(tableChunk-1)].Load()
 }
 
-// Put makes h findable.
+// Put adds h to the table.
 func (t *Table) Put(h *Handle) {
 	t.grow.Lock()
 	defer t.grow.Unlock()
@@ -118,7 +117,7 @@ func (t *Table) Put(h *Handle) {
 	old[at][h.ID&(tableChunk-1)].Store(h)
 }
 
-// Remove forgets a partition.
+// Remove removes a partition from the table.
 func (t *Table) Remove(id uint64) {
 	t.grow.Lock()
 	defer t.grow.Unlock()
@@ -150,14 +149,14 @@ func (t *Table) WaitOpen(ctx context.Context, id uint64) bool {
 		}
 		select {
 		case <-opened:
-		case <-added: // perhaps in the place of the one looked at
+		case <-added: // the handle may have been added or replaced
 		case <-ctx.Done():
 			return false
 		}
 	}
 }
 
-// IsOpen tells if the shard has opened the partition.
+// IsOpen reports whether the shard has opened the partition.
 func (h *Handle) IsOpen() bool {
 	select {
 	case <-h.opened:

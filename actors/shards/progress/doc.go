@@ -1,4 +1,4 @@
-// Package progress says how far the replicas of a shard follow its leader, which
-// only the leader knows. It holds values, which are immutable, and their form
-// between nodes: msgpack maps, to which fields are only ever added.
+// Package progress describes the replication progress of a shard's replicas, which only the leader
+// knows. The values are immutable. Nodes exchange them as msgpack maps, so fields may be added but
+// never changed or removed.
 package progress

@@ -8,7 +8,7 @@ import (
 	"chronik/cluster/raft"
 )
 
-// Shard is how far the replicas of a shard follow its leader.
+// Shard is the replication progress of a shard's replicas.
 type Shard struct {
 	ID     uint64 `msgpack:"id"`
 	Term   uint64 `msgpack:"term"`   // Raft term of the leader
@@ -18,8 +18,7 @@ type Shard struct {
 	Last     uint64    `msgpack:"last"`
 	Commit   uint64    `msgpack:"commit"`
 	Replicas []Replica `msgpack:"replicas"` // all members, the leader too
-	// Divided are nodes whose replicas have different states while no majority
-	// says which is right (R5).
+	// Divided are the nodes whose replica states differ when no state has a majority (R5).
 	Divided []int32 `msgpack:"divided"`
 }
 
@@ -27,16 +26,16 @@ type Shard struct {
 type Replica struct {
 	ID     uint64 `msgpack:"id"`
 	NodeID int32  `msgpack:"node"`
-	// Match is the index up to which it is known to hold the leader's log; 0
-	// until it has told anything in this term.
+	// Match is the index up to which the replica is known to hold the leader's log; 0 until it has
+	// responded in this term.
 	Match  uint64 `msgpack:"match"`
 	InSync bool   `msgpack:"in_sync"`
-	// ContactMs is when it last answered, in Unix milliseconds; 0 for never in
-	// this term.
+	// ContactMs is the time of its last response, in Unix milliseconds; 0 if there was none in this
+	// term.
 	ContactMs int64 `msgpack:"contact_ms"`
 }
 
-// Of builds a shard's progress from what Raft knows at its leader.
+// Of builds a shard's progress from the leader's Raft state.
 func Of(s *metafsm.Shard, leader raft.LeaderInfo, last uint64, followers []raft.Progress, now time.Time) Shard {
 	out := Shard{ID: s.ID, Term: leader.Term, Leader: leader.LeaderID, Last: last}
 	var held []uint64
@@ -60,7 +59,7 @@ func Of(s *metafsm.Shard, leader raft.LeaderInfo, last uint64, followers []raft.
 	return out
 }
 
-// Replica returns a member, false if it is not among them.
+// Replica returns the member with the given ID, or false if there is none.
 func (s *Shard) Replica(id uint64) (Replica, bool) {
 	for _, r := range s.Replicas {
 		if r.ID == id {

@@ -13,26 +13,25 @@ type Target struct{ Shard, Partition uint64 }
 
 // Options configure an [Actor].
 type Options struct {
-	// Damaged returns the partitions in whose files damage is known. It is called
-	// on the actor's turn.
+	// Damaged returns the partitions with known corruption. It is called on the actor's turn.
 	Damaged func() []Target
-	// Publish tells the rest of the node and the other nodes what is damaged now.
-	// It is called on the actor's turn, with what Damaged has returned.
+	// Publish announces the result of Damaged to this node and its peers. It is called on the
+	// actor's turn.
 	Publish func(damaged []Target)
-	// Repair rebuilds a partition from other replicas; it blocks and is called by
-	// Run. [ErrAlone] means that nobody has it.
+	// Repair rebuilds a partition from other replicas, or returns [ErrNoOtherReplica]. It blocks
+	// and is called through Run.
 	Repair func(ctx context.Context, t Target) error
-	// Run runs a job beside the actor; nil means a new goroutine.
+	// Run runs a job outside the actor; nil means a new goroutine.
 	Run     func(job func())
 	Metrics *Metrics
 }
 
-// Found tells that damage was found somewhere on the node.
+// Found signals that corruption was detected on the node.
 type Found struct{}
 
 type (
-	scanDue struct{}
-	repairDone  struct {
+	scanDue    struct{}
+	repairDone struct {
 		by     *Actor
 		target Target
 		err    error
@@ -40,34 +39,33 @@ type (
 )
 
 const (
-	// scanInterval is the time between two looks at what is damaged, should the
-	// news of one have been lost.
+	// scanInterval is the time between two scans for corrupt partitions, in case a Found message
+	// was lost.
 	scanInterval = 10 * time.Second
-	// retryMin and retryMax bound the pause after an attempt that failed; it
-	// doubles each time.
+	// retryMin and retryMax bound the exponential backoff after a failed attempt.
 	retryMin = time.Second
 	retryMax = time.Minute
 )
 
-// attempt is what is known of a partition that could not be mended yet.
+// attempt is the backoff state of a partition whose repair failed.
 type attempt struct {
 	next  time.Time
 	pause time.Duration
 }
 
-// Actor has damaged partitions mended, one at a time. It remembers nothing that
-// matters: what is damaged is asked anew at each look.
+// Actor repairs corrupt partitions, one at a time. It holds no essential state: each scan queries
+// the corrupt partitions again.
 type Actor struct {
 	opts   Options
 	self   *runtime.Ref
 	timer  *runtime.Timer
 	busy   bool
 	failed map[Target]attempt
-	ctx    context.Context //nolint:containedctx // ends the job under way
+	ctx    context.Context //nolint:containedctx // cancels the running job
 	cancel context.CancelFunc
 }
 
-// New creates the actor; it is the actor's producer.
+// New returns a new instance of the actor.
 func New(opts Options) *Actor {
 	if opts.Run == nil {
 		opts.Run = func(job func()) { go job() }
@@ -96,7 +94,7 @@ func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 	case Found, scanDue:
 	case *repairDone:
 		if m.by != a {
-			return // of an instance that failed
+			return // from a previous instance
 		}
 		a.done(ctx, m)
 	default:
@@ -104,7 +102,7 @@ func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 	}
 }
 
-// Drained implements runtime.Drainer: news that came together are one look.
+// Drained implements runtime.Drainer. It runs one scan for all messages of a turn.
 func (a *Actor) Drained(ctx *runtime.Context) {
 	damaged := a.opts.Damaged()
 	a.opts.Publish(damaged)
@@ -124,7 +122,7 @@ func (a *Actor) Drained(ctx *runtime.Context) {
 	a.timer.Reset(wait)
 }
 
-// forget drops what is known of partitions that are sound, or gone.
+// forget drops the backoff state of partitions that are intact or no longer hosted.
 func (a *Actor) forget(damaged []Target) {
 	if len(a.failed) == 0 {
 		return

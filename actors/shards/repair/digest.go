@@ -11,13 +11,13 @@ import (
 	"chronik/cluster/replica"
 )
 
-// Report is what one replica of a shard says of its state.
+// Report holds the state digests of one replica of a shard.
 type Report struct {
 	Replica uint64
 	Digests []replica.Digest
 }
 
-// Verdict is what reports of a shard's replicas say together.
+// Verdict is the result of comparing the reports of a shard's replicas.
 type Verdict struct {
 	// Index is the Raft index at which digests differ, 0 if they do not.
 	Index uint64
@@ -25,15 +25,13 @@ type Verdict struct {
 	Digest uint64
 	// Minority are the replicas that differ from a majority of the voters.
 	Minority []uint64
-	// Divided are the replicas that differ from each other, and no majority says
-	// which of them is right.
+	// Divided are the replicas that differ from each other when no digest has a majority.
 	Divided []uint64
 }
 
-// Judge compares reports at equal indexes (rule R5). What once differed never
-// becomes equal again, so that any index at which a majority agrees will do. A
-// majority is one of all voters, not only of those that have reported: the
-// majority is never accused.
+// Judge compares digests at equal Raft indexes (R5). Diverged states never converge again, so any
+// index at which a majority agrees is sufficient. The majority is counted over all voters, not only
+// those that reported, so a majority of replicas is never declared diverged.
 func Judge(voters []uint64, reports []Report) Verdict {
 	byIndex := make(map[uint64]map[uint64][]uint64) // replicas by digest
 	for _, r := range reports {
@@ -87,10 +85,10 @@ type CompareOptions struct {
 	Interval time.Duration
 	// Led returns the shards that this node leads. It is called on the actor's turn.
 	Led func() []uint64
-	// Compare asks the replicas of a shard, judges, and takes those offline that
-	// differ. It blocks and is called by Run.
+	// Compare collects and judges the reports of a shard's replicas and takes diverged replicas
+	// offline. It blocks and is called through Run.
 	Compare func(ctx context.Context, shard uint64) error
-	// Run runs a job beside the actor; nil means a new goroutine.
+	// Run runs a job outside the actor; nil means a new goroutine.
 	Run func(job func())
 }
 
@@ -103,18 +101,18 @@ type (
 	}
 )
 
-// Comparer has the states of the replicas compared of all shards that this node
-// leads, one shard at a time.
+// Comparer periodically compares the replica states of each shard that this node leads, one shard
+// at a time.
 type Comparer struct {
 	opts   CompareOptions
 	self   *runtime.Ref
 	timer  *runtime.Timer
 	queue  []uint64
-	ctx    context.Context //nolint:containedctx // ends the job under way
+	ctx    context.Context //nolint:containedctx // cancels the running job
 	cancel context.CancelFunc
 }
 
-// NewComparer creates the actor; it is the actor's producer.
+// NewComparer returns a new instance of the actor.
 func NewComparer(opts CompareOptions) *Comparer {
 	opts.Interval = cmp.Or(opts.Interval, 10*time.Second)
 	if opts.Run == nil {

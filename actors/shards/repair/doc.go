@@ -1,10 +1,8 @@
-// Package repair finds damage in the files of partition logs and rebuilds what
-// is damaged from other replicas.
+// Package repair detects corrupt partition logs and repairs them from other replicas.
 //
-// [Scrubber] re-reads all files of the node's partitions, slowly and for ever.
-// What it finds, or a reader, makes a partition damaged: the log says so itself,
-// and nothing else remembers it. [Actor] looks at what is damaged, has the other
-// nodes told, and mends one partition after the other with [Mend]. Records that
-// are committed are the same on all replicas, so that whole segments can be
-// taken from any of them.
+// [Scrubber] periodically re-reads all partition files of the node at a low rate. Corruption that
+// the scrubber or a reader finds is recorded by the log itself and nowhere else. [Actor] publishes
+// the corrupt partitions to the other nodes and repairs them one at a time with [Repair]. Committed
+// records are identical on all replicas, so whole segments can be copied from any of them.
+// [Comparer] detects replicas whose state has diverged.
 package repair

@@ -8,7 +8,7 @@ import (
 	"chronik/wal/partlog"
 )
 
-// ErrNoOtherReplica is returned for a partition that no other node has a replica of.
+// ErrNoOtherReplica is returned for a partition that has no replica on another node.
 var ErrNoOtherReplica = errors.New("partition has no other replica, so the corrupt data stays offline; restore it from a backup or delete the topic")
 
 // Peer is another replica.
@@ -18,14 +18,13 @@ type Peer struct {
 	Records partlog.Source
 }
 
-// rounds bounds how often a partition is verified and mended: files move while
-// that goes on.
+// rounds bounds the verify-and-repair cycles of one call. Files can change during a cycle.
 const rounds = 4
 
-// Repair verifies a partition and replaces what is corrupt with data from peers, until nothing is
-// found. It returns the bytes that were copied. Peers are tried in order. If compaction prevents
+// Repair verifies a partition and replaces corrupt data with data from peers, until verification
+// passes. It returns the bytes that were copied. Peers are tried in order. If compaction prevents
 // joining their data with the local log (R24), the whole log is rebuilt from one of them. pace
-// throttles writing. It blocks. Any goroutine, one for each partition.
+// throttles writing. Repair blocks and must not run twice at the same time for one partition.
 func Repair(ctx context.Context, l *partlog.Log, peers []Peer, pace func(ctx context.Context, bytes int) error) (int64, error) {
 	var bytes int64
 	for range rounds {

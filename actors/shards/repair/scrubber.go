@@ -12,20 +12,19 @@ import (
 
 // ScrubOptions configure a [Scrubber].
 type ScrubOptions struct {
-	// Interval is the time from one pass to the next; 0 means 7 days. A pass that
-	// takes longer is followed by the next one.
+	// Interval is the time from the start of one pass to the next; 0 means 7 days. If a pass takes
+	// longer, the next one starts after Delay.
 	Interval time.Duration
-	// Delay is the time from the start to the first pass; 0 means a hundredth of
-	// Interval.
+	// Delay is the time from startup to the first pass; 0 means 1% of Interval.
 	Delay time.Duration
-	// Partitions returns what is hosted here. It is called on the actor's turn.
+	// Partitions returns the local partitions. It is called on the actor's turn.
 	Partitions func() []Target
-	// Verify reads and checks a partition's files, slowly; it blocks and is called
-	// by Run. Damage is reported by the log itself.
+	// Verify reads and checks a partition's files at a limited rate. It blocks and is called
+	// through Run. The log itself reports any corruption.
 	Verify func(ctx context.Context, t Target) (partlog.Verified, error)
-	// Fatal ends the node: an fsync failed (R12).
+	// Fatal stops the node after a failed fsync (R12).
 	Fatal func(error)
-	// Run runs a job beside the actor; nil means a new goroutine.
+	// Run runs a job outside the actor; nil means a new goroutine.
 	Run     func(job func())
 	Metrics *Metrics
 }
@@ -40,19 +39,19 @@ type (
 	}
 )
 
-// Scrubber checks the files of all partitions, one after the other and pass
-// after pass. How slowly is for Verify to say.
+// Scrubber verifies the files of all partitions, one at a time, in repeated passes. Verify controls
+// the rate.
 type Scrubber struct {
 	opts   ScrubOptions
 	self   *runtime.Ref
 	timer  *runtime.Timer
 	queue  []Target // left in this pass
 	began  time.Time
-	ctx    context.Context //nolint:containedctx // ends the job under way
+	ctx    context.Context //nolint:containedctx // cancels the running job
 	cancel context.CancelFunc
 }
 
-// NewScrubber creates the actor; it is the actor's producer.
+// NewScrubber returns a new instance of the actor.
 func NewScrubber(opts ScrubOptions) *Scrubber {
 	opts.Interval = cmp.Or(opts.Interval, 7*24*time.Hour)
 	opts.Delay = cmp.Or(opts.Delay, opts.Interval/100)
@@ -91,8 +90,8 @@ func (s *Scrubber) Receive(ctx *runtime.Context, msg any) {
 	}
 }
 
-// begin starts a pass. A node that restarts often must not always begin with
-// the same partitions, so the clock says with which.
+// begin starts a pass. The clock selects the first partition, so that a node that restarts often
+// does not always check the same ones.
 func (s *Scrubber) begin(ctx *runtime.Context) {
 	s.began = ctx.Steady()
 	all := s.opts.Partitions()

@@ -1,11 +1,10 @@
-// Package replicas holds the actor that makes this node host what the
-// metadata says it hosts.
+// Package replicas starts and stops a node's shard replicas and partitions to match the cluster
+// metadata.
 //
-// [Manager] is level-triggered: from an image it starts shard replicas and
-// partition actors, and whenever a shard's local replica becomes a ready
-// leader, or an image changes, it proposes to the shard the partitions that
-// should be open and are not, and those that should be closed and are not
-// (R6). A proposal that fails is simply found missing at the next look.
+// [Manager] is level-triggered. It starts shard replicas and partition actors from the metadata
+// image. When a local replica becomes a ready leader, or the image changes, it proposes to open or
+// close the partitions whose state in the shard differs from the metadata (R6). A failed proposal
+// is repeated by the next reconciliation.
 //
-// It is the only one that changes the node's partition.Table.
+// The manager is the only writer of the node's partition.Table.
 package replicas

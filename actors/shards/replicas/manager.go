@@ -22,16 +22,15 @@ import (
 // Replica is what the manager needs of a running shard replica.
 type Replica struct {
 	Data *replica.Data
-	// Start starts it under Raft. It may block for some file operations and
-	// is called on a goroutine of its own.
+	// Start starts the replica under Raft. It may block on file operations and runs on its own
+	// goroutine.
 	Start func() error
-	// Stop ends it after the cluster has taken it out of the shard, and removes
-	// its data, now or later. It blocks and is called on a goroutine of its own, after
-	// Start.
+	// Stop stops the replica after it was removed from the shard, and deletes its data, possibly
+	// later. It blocks and runs on its own goroutine, after Start.
 	Stop func()
 	// NewProposer creates the commit queue's access to Raft.
 	NewProposer func(onLost func(token uint64)) commit.Proposer
-	// Leader returns who leads the shard, as Raft sees it.
+	// Leader returns the shard's leader according to Raft.
 	Leader func() raft.LeaderInfo
 }
 
@@ -45,37 +44,38 @@ type Options struct {
 	NewReplica func(s *metafsm.Shard, r metafsm.Replica, sink *Sink) Replica
 	// Queue is the template for the commit queues.
 	Queue commit.Options
-	// Full tells if a shard can take no records for lack of room. nil means that none ever is.
+	// Full reports whether a shard must reject records for lack of disk space; nil means never.
 	Full func(shardID uint64) bool
-	// Meta is the metadata actor, which is told of partitions that are closed.
+	// Meta is the metadata actor, which is notified of closed partitions.
 	Meta *runtime.Ref
-	// OnPartition is called on the manager's turn for each partition that
-	// is hosted, with its topic and handle, and when it is gone.
+	// OnPartition is called on the manager's turn when the node starts or stops (gone) hosting a
+	// partition.
 	OnPartition func(t *metafsm.Topic, h *partition.Handle, gone bool)
-	// OnShard is called on the manager's turn before it starts a local replica,
-	// and when that is no member of the shard any more.
+	// OnShard is called on the manager's turn before a local replica starts, and when that replica
+	// has left the shard (gone).
 	OnShard func(shardID uint64, gone bool)
 	// OnQueue is called on the manager's turn with the commit queue of a local
 	// shard and its role.
 	OnQueue func(shardID uint64, queue *runtime.Ref, role *commit.RoleCell)
-	// OnRole is called after a shard's role on this node has changed. It must
-	// only hand the value over.
+	// OnRole is called after a shard's role on this node has changed. It must only forward the
+	// value.
 	OnRole func(shardID uint64, role commit.Role)
-	// OnTopicsDeleted is called on the manager's turn with topics that are gone.
+	// OnTopicsDeleted is called on the manager's turn with the names of deleted topics.
 	OnTopicsDeleted func(names []string)
-	// Fatal ends the node.
+	// Fatal stops the node.
 	Fatal func(error)
-	// Work runs what may block; nil means goroutines. It writes to the disk, so the node waits for it.
+	// Work runs blocking jobs; nil means goroutines. The jobs write to the disk, so shutdown waits
+	// for them.
 	Work runtime.Work
 }
 
-// DiskSpaceChanged tells that the disk has got full, or has room again.
+// DiskSpaceChanged signals that the disk has become full or has free space again.
 type DiskSpaceChanged struct{}
 
 type (
-	roleChanged struct{ id uint64 }
-	partitionSealed  struct{ id uint64 }
-	controlDone struct {
+	roleChanged     struct{ id uint64 }
+	partitionSealed struct{ id uint64 }
+	controlDone     struct {
 		shard, partition uint64
 		what             control
 		res              commit.Result
@@ -83,21 +83,20 @@ type (
 	retryDue struct{}
 )
 
-// sealedMax is how long a partition may be sealed before its move is given up:
-// the shard that it goes to may have lost its majority, and this one serves.
+// sealedMax is how long a partition may stay sealed before its move is aborted. The target shard
+// may have lost its quorum while the source is still available.
 const sealedMax = 10 * time.Second
 
-// retryInterval is how long the manager waits before it looks again at a
-// shard whose proposals failed.
+// retryInterval is the delay before a shard with failed proposals is reconciled again.
 const retryInterval = 200 * time.Millisecond
 
-// confirmInterval is how long the metadata may take to note that a partition is
-// closed before the manager looks if they have.
+// confirmInterval is the delay before the manager checks that the metadata has recorded a closed
+// partition.
 const confirmInterval = 2 * time.Second
 
-// proposeTimeout is how long a metadata command may wait for its result. A replica of
-// the metadata that was filled by a snapshot never tells it, and a command that is kept
-// for ever would keep those behind it.
+// proposeTimeout bounds the wait for a metadata command's result. A metadata replica that catches
+// up from a snapshot never reports the result, and a command that stayed pending would block later
+// ones.
 const proposeTimeout = 10 * time.Second
 
 type shard struct {
@@ -106,27 +105,26 @@ type shard struct {
 	replica Replica
 	queue   *runtime.Ref
 	role    *commit.RoleCell
-	// unopened has all partitions of the shard that are not open yet, and some that are: so
-	// that a change of the metadata does not cost a look at every partition.
+	// unopened is a superset of the shard's partitions that are not open yet. It avoids a scan of
+	// all partitions on every metadata change.
 	unopened map[uint64]struct{}
-	asked    map[uint64]struct{}           // control proposals under way, by partition
-	sealed   map[shardfsm.Sealed]time.Time // since when this leader knows of them
-	// closed are the partitions that this leadership has closed and the metadata still
-	// list, and whether the metadata were told.
+	asked    map[uint64]struct{}           // in-flight control proposals, by partition
+	sealed   map[shardfsm.Sealed]time.Time // when this leader first saw each seal
+	// closed holds the partitions that were closed under this leadership and are still listed in
+	// the metadata. The value is true once the confirmation was proposed.
 	closed  map[uint64]bool
 	retry   bool
 	started chan struct{} // closed when Start has returned
 }
 
-// hosted is what runs on the node and outlives an instance of the manager that
-// fails.
+// hosted is the manager's state that survives a restart of the actor.
 type hosted struct {
 	shards map[uint64]*shard
-	// ending are the shards whose last local replica is being removed; the
-	// channel closes when it is. The next one must not start before.
+	// ending holds the shards whose previous local replica is being removed. The channel is closed
+	// when the removal is done; a new replica must wait for that.
 	ending map[uint64]chan struct{}
-	// latest is the newest image that was received, settled the newest one that
-	// is hosted as a whole: what lies between is looked at again after a failure.
+	// latest is the newest image received, settled the newest one fully processed. After a failure,
+	// the difference is processed again.
 	latest, settled *metafsm.Image
 }
 
@@ -137,13 +135,13 @@ type Manager struct {
 	self  *runtime.Ref
 	image *metafsm.Image
 	retry *runtime.Timer
-	now   time.Time // of the present turn
-	// closed tells that partitions were closed which the metadata have to hear of.
+	now   time.Time // time of the current turn
+	// closed is set when closed partitions must be confirmed to the metadata.
 	closed bool
 }
 
-// Producer returns what makes the manager, and makes it anew after a failure:
-// shards and partitions run on meanwhile, and the next instance goes on with them.
+// Producer returns the manager's constructor, which is also used for restarts. Shards and
+// partitions keep running during a restart, and the new instance takes them over.
 func Producer(opts Options) func() runtime.Actor {
 	if opts.Work == nil {
 		opts.Work = runtime.Goroutines{}
@@ -167,7 +165,7 @@ func (m *Manager) Started(ctx *runtime.Context) {
 		m.self.Send(events.ImageChanged{Image: m.latest})
 	}
 	for _, s := range m.shards {
-		clear(s.asked) // the answers may be lost
+		clear(s.asked) // the responses may have been lost
 		s.retry = true
 		m.retry.Reset(retryInterval)
 	}
@@ -213,7 +211,7 @@ func (m *Manager) Receive(ctx *runtime.Context, msg any) {
 func (m *Manager) imageChanged(image *metafsm.Image) {
 	before := m.image
 	if image.Version() < before.Version() {
-		return // it was read before a newer one was sent, and sent after it
+		return // stale: read before a newer image, but sent after it
 	}
 	m.image, m.latest = image, image
 	changes := metafsm.Diff(before, image)
@@ -234,7 +232,7 @@ func (m *Manager) imageChanged(image *metafsm.Image) {
 			continue
 		}
 		t := image.TopicByID(m.topicOf(before, c.Before.ID))
-		m.unhost(c.Before, t != nil) // it lives on in another shard
+		m.unhost(c.Before, t != nil) // if the topic exists, the partition has moved to another shard
 	}
 	if changes.Moves {
 		for _, move := range before.Moves() {
@@ -301,7 +299,7 @@ func (m *Manager) ensureShard(s *metafsm.Shard) *shard {
 	m.shards[s.ID] = sh
 	m.opts.OnQueue(s.ID, ref, sh.role)
 	for p := range s.Partitions() {
-		// They are news only to this node if its replica was added later.
+		// If the replica was added later, these partitions are not in the image diff.
 		if _, part, ok := m.image.Partition(p); ok {
 			m.host(part)
 		}
@@ -310,7 +308,7 @@ func (m *Manager) ensureShard(s *metafsm.Shard) *shard {
 	work.Go("replicas", func() {
 		defer close(sh.started)
 		if ending != nil {
-			_ = work.Await(context.Background(), ending) // it never ends
+			_ = work.Await(context.Background(), ending) // the context is never canceled
 		}
 		if err := sh.replica.Start(); err != nil {
 			fatal(err)
@@ -330,8 +328,8 @@ func isMember(s *metafsm.Shard, replica uint64) bool {
 	return s != nil && slices.ContainsFunc(s.Replicas, func(r metafsm.Replica) bool { return r.ReplicaID == replica })
 }
 
-// release lets go of a local replica that the metadata has forgotten: Raft has
-// taken it out before. Clients are told who leads its partitions now.
+// release stops a local replica that is no longer in the metadata. Raft has already removed it from
+// the shard. Clients are redirected to the leader of its partitions.
 func (m *Manager) release(s *shard, before *metafsm.Image) {
 	delete(m.shards, s.id)
 	if was := before.Shard(s.id); was != nil {
@@ -346,12 +344,12 @@ func (m *Manager) release(s *shard, before *metafsm.Image) {
 	work := m.opts.Work
 	work.Go("replicas", func() {
 		defer close(ended)
-		_ = work.Await(context.Background(), s.started) // it never ends
+		_ = work.Await(context.Background(), s.started) // the context is never canceled
 		s.replica.Stop()
 	})
 }
 
-// host makes a partition of a local shard findable.
+// host starts the actor of a partition of a local shard and adds it to the table.
 func (m *Manager) host(p metafsm.Partition) {
 	s := m.shards[p.Shard]
 	if s == nil || m.opts.Table.Get(p.ID) != nil {
@@ -380,9 +378,9 @@ func (m *Manager) host(p metafsm.Partition) {
 		ID: p.ID, Shard: p.Shard, EpochBase: p.EpochBase,
 		Ref: ref, Queue: s.queue, Role: s.role, FindLog: data.Log, Diverged: data.Diverged,
 	}
-	s.unopened[p.ID] = struct{}{} // before a failure could leave it half hosted
+	s.unopened[p.ID] = struct{}{} // set first, so that a failure cannot leave it half hosted
 	m.opts.Table.Put(h)
-	m.markOpen(s, p.ID) // it may have been opened before this node heard of it
+	m.markOpen(s, p.ID) // the shard may have opened it before this node saw the metadata
 	if m.opts.OnPartition != nil {
 		m.opts.OnPartition(t, h, false)
 	}
@@ -396,7 +394,7 @@ func (m *Manager) topicOf(image *metafsm.Image, partition uint64) metafsm.TopicI
 	return metafsm.TopicID{}
 }
 
-// unhost lets go of a partition that is deleted, or elsewhere.
+// unhost stops hosting a partition that was deleted or is now hosted elsewhere.
 func (m *Manager) unhost(p metafsm.Partition, elsewhere bool) {
 	h := m.opts.Table.Get(p.ID)
 	if h == nil {
@@ -417,8 +415,8 @@ func (m *Manager) opened(id uint64) {
 	}
 }
 
-// roleChanged has a new leader reconcile its shard. On the other nodes, too,
-// the partitions that the shard had opened before it was hosted are now known.
+// roleChanged reconciles a shard after a role change. On followers, this also marks the partitions
+// that the shard had opened before they were hosted.
 func (m *Manager) roleChanged(id uint64) {
 	s := m.shards[id]
 	if s == nil {
@@ -430,7 +428,7 @@ func (m *Manager) roleChanged(id uint64) {
 	m.reconcile(s)
 }
 
-// markOpen tells if a partition is open, and then tells those who wait for it.
+// markOpen reports whether a partition is open and, if so, wakes its waiters.
 func (m *Manager) markOpen(s *shard, id uint64) bool {
 	h := m.opts.Table.Get(id)
 	if h == nil || !s.replica.Data.IsOpen(id, h.EpochBase) {
@@ -478,14 +476,14 @@ func (m *Manager) reconcile(s *shard) {
 		if _, done := s.closed[id]; done {
 			continue
 		}
-		// Also if it is not open: the tombstone may be missing.
+		// Close it even if it is not open: the tombstone may be missing.
 		m.ask(s, id, closing, entry.Close{Partition: id, EpochBase: entry.CloseForever})
 	}
 	m.watchSealed(s)
 }
 
-// watchSealed unseals partitions whose move was given up, and gives moves up
-// that take too long from there on.
+// watchSealed unseals partitions whose move was aborted, and aborts moves that stay sealed for too
+// long.
 func (m *Manager) watchSealed(s *shard) {
 	sealed := s.replica.Data.Sealed()
 	if len(sealed) == 0 {
@@ -509,19 +507,18 @@ func (m *Manager) watchSealed(s *shard) {
 	m.retry.Reset(retryInterval)
 }
 
-// levelOp stands for the shard's level among the partitions with a control
-// proposal under way: no partition has that id.
+// levelOp is the key of a feature level proposal in shard.asked. No partition has this ID.
 const levelOp = 0
 
-// noteLevel tells the metadata what a shard's machine may do: all of its replicas
-// follow from here on.
+// noteLevel records the feature level of a shard's state machine in the metadata. All of its
+// replicas use that level from then on.
 func (m *Manager) noteLevel(s *shard) {
 	s.retry = true
 	m.retry.Reset(retryInterval)
 	m.propose(&metafsm.SetShardLevel{Shard: s.id, Level: s.replica.Data.Level()})
 }
 
-// control is what a control proposal does to its partition.
+// control is the kind of a control proposal.
 type control uint8
 
 const (
@@ -547,7 +544,7 @@ func (m *Manager) ask(s *shard, id uint64, what control, item entry.Item) {
 	})
 }
 
-// asked hands the outcome of a control proposal back to the manager.
+// asked sends the outcome of a control proposal back to the manager.
 type asked struct {
 	manager          *runtime.Ref
 	shard, partition uint64
@@ -567,7 +564,7 @@ func (m *Manager) controlDone(ctx *runtime.Context, x *controlDone) {
 	delete(s.asked, x.partition)
 	switch {
 	case x.res.Err != nil:
-		// Not leading any more, or no room: look again later.
+		// Leadership was lost or the disk is full: retry later.
 		s.retry = true
 		m.retry.Reset(retryInterval)
 	case x.what == levelling && x.res.Code.Success():
@@ -587,14 +584,14 @@ func (m *Manager) controlDone(ctx *runtime.Context, x *controlDone) {
 			m.ask(s, x.partition, closing, entry.Close{Partition: x.partition, EpochBase: entry.CloseForever})
 		}
 	case x.what == unsealing && (x.res.Code.Success() || x.res.Code == shardfsm.CodeSealed || x.res.Code == shardfsm.CodeClosed):
-		// Done, or sealed for another move meanwhile, or gone.
+		// Unsealed, sealed for another move in the meantime, or closed.
 	default:
 		ctx.Logger().Error().Uint64("shard", x.shard).Uint64("partition_id", x.partition).
 			Stringer("what", x.what).Stringer("code", x.res.Code).Msg("shard rejected a control operation")
 	}
 }
 
-// Drained implements runtime.Drainer: what was closed in a turn is confirmed together.
+// Drained implements runtime.Drainer. It confirms the partitions closed in this turn together.
 func (m *Manager) Drained(*runtime.Context) {
 	if !m.closed {
 		return
@@ -608,7 +605,7 @@ func (m *Manager) Drained(*runtime.Context) {
 // maxConfirmed bounds the partitions of one command.
 const maxConfirmed = 10_000
 
-// confirm tells the metadata which partitions are closed for good.
+// confirm records permanently closed partitions in the metadata.
 func (m *Manager) confirm(s *shard) {
 	var closed []uint64
 	for id, told := range s.closed {
@@ -630,8 +627,8 @@ func (m *Manager) confirm(s *shard) {
 	}
 }
 
-// propose proposes a metadata command; what it does is found missing at a later
-// look if it failed.
+// propose proposes a metadata command without waiting. If it fails, a later reconciliation repeats
+// it.
 func (m *Manager) propose(cmd metafsm.Command) {
 	m.opts.Meta.Send(&metadata.Propose{
 		Command: cmd, Timeout: proposeTimeout, Reply: make(chan metadata.Reply, 1),

@@ -12,15 +12,15 @@ import (
 // replica.Sink.
 type Sink struct {
 	queue *runtime.Ref
-	// opened is told of each partition that an applied entry has opened.
+	// opened is called for each partition that an applied entry has opened.
 	opened func(partition uint64)
-	// sealed is told that some partition was sealed: its move may be over.
+	// sealed is called when a partition was sealed; its move may already have ended.
 	sealed func()
 	// Observe, if set, sees each result before it is sent on. It is for the
 	// coordinators, which follow the logs of their partitions.
 	Observe func(index uint64, res *shardfsm.Result)
-	// ObserveRestored, if set, sees the partitions of a state that was taken
-	// from another replica as a whole.
+	// ObserveRestored, if set, receives the shard's partitions after a snapshot from another
+	// replica was installed.
 	ObserveRestored func(partitions []uint64)
 	msg             *commit.Applied
 }

@@ -21,31 +21,30 @@ type Options struct {
 	Image    func() *metafsm.Image
 	Table    *partition.Table
 	Metrics  *Metrics
-	// ProducerExpiration is how long an idempotent producer may be silent
-	// before it is forgotten (producer.id.expiration.ms); 0 means one day.
+	// ProducerExpiration is how long an idempotent producer may be idle before its state expires
+	// (producer.id.expiration.ms); 0 means one day.
 	ProducerExpiration time.Duration
-	// ProducerInterval is the time between two looks for such producers; 0
-	// means ten minutes.
+	// ProducerInterval is the time between two checks for expired producers; 0 means ten minutes.
 	ProducerInterval time.Duration
-	// IdleLimit tells if a local shard has producers to forget: those that wrote last
-	// before beforeMs, in ms since 1970, or even before latestMs if they take more memory
-	// than they should. It returns the time before which they did. nil: no producer is
-	// ever forgotten.
+	// IdleLimit reports whether a local shard has producers to expire, and returns the cutoff time.
+	// Producers expire if they last wrote before beforeMs (Unix milliseconds), or before latestMs
+	// if producer state exceeds its memory limit. If nil, producers never expire.
 	IdleLimit func(shardID uint64, beforeMs, latestMs int64) (int64, bool)
-	// ForgetAborted is for how many aborted transactions of a partition, whose records
-	// compaction has removed, it is worth an entry to have them forgotten; 0 means 1,024.
+	// ForgetAborted is the number of a partition's aborted transactions whose records compaction
+	// must have removed before an entry is proposed to drop their state; 0 means 1,024.
 	ForgetAborted int
-	// Settled tells if the time of day is known well enough to delete for it; nil: always.
+	// Settled reports whether the wall clock is reliable enough for time-based deletion; nil means
+	// always.
 	Settled func() bool
 	// Go runs a pass; nil starts a goroutine. Simulations run it themselves.
 	Go func(pass func())
 }
 
-// minProducerIdle is how long a producer is remembered in any case. Clients repeat a batch
-// for two minutes unless they are told otherwise.
+// minProducerIdle is the minimum time for which a producer's state is kept. By default, clients
+// retry a batch for two minutes.
 const minProducerIdle = 15 * time.Minute
 
-// clockPollInterval is the time between two looks whether the time of day is known.
+// clockPollInterval is the time between two checks whether the wall clock has become reliable.
 const clockPollInterval = time.Second
 
 type (
@@ -55,19 +54,19 @@ type (
 	expired      struct{}
 )
 
-// Actor runs retention passes, one at a time, on a goroutine that it owns:
-// looking for the age of a segment may read its index.
+// Actor runs retention passes, one at a time. It uses its own goroutine, because finding a
+// segment's age may read its index.
 type Actor struct {
 	opts   Options
 	timer  *runtime.Timer
 	expiry *runtime.Timer
-	// settled tells if the time was known when producers were looked at last.
+	// settled records whether the wall clock was reliable at the last producer check.
 	settled bool
-	ctx     context.Context //nolint:containedctx // ends the pass under way
+	ctx     context.Context //nolint:containedctx // cancels the running pass
 	cancel  context.CancelFunc
 }
 
-// New creates the actor; it is the actor's producer.
+// New returns a new instance of the actor.
 func New(opts Options) *Actor {
 	opts.Interval = cmp.Or(opts.Interval, 30*time.Second)
 	opts.ProducerExpiration = cmp.Or(opts.ProducerExpiration, 24*time.Hour)
@@ -117,8 +116,8 @@ func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 	case finished:
 		a.timer.Reset(a.opts.Interval)
 	case producerTick:
-		// Who wrote while the time was not known seems to have been silent since before
-		// then, and may still send something again.
+		// A producer that wrote while the clock was unreliable appears to have been idle since
+		// before then, but may still retry a batch.
 		known := a.settled
 		if a.settled = a.opts.Settled(); !known || !a.settled {
 			a.expiry.Reset(a.opts.ProducerInterval)
@@ -147,7 +146,8 @@ func (a *Actor) pass(nowMs int64) {
 	}
 }
 
-// enforce proposes what may go of a partition, if this node leads it.
+// enforce proposes the removal of a partition's expired records and aborted-transaction state, if
+// this node leads it.
 func (a *Actor) enforce(t *metafsm.Topic, p *metafsm.Partition, nowMs int64) {
 	h := a.opts.Table.Get(p.ID)
 	if h == nil || !h.Role.Load().Ready {
@@ -173,8 +173,8 @@ func (a *Actor) enforce(t *metafsm.Topic, p *metafsm.Partition, nowMs int64) {
 	})
 }
 
-// expire proposes that the shards that this node leads forget the producers
-// that were silent for long (R5). A shard without any gets no entry.
+// expire proposes the expiry of idle producers to each shard that this node leads (R5). A shard
+// without idle producers gets no entry.
 func (a *Actor) expire(now time.Time) {
 	before := now.Add(-a.opts.ProducerExpiration).UnixMilli()
 	latest := max(before, now.Add(-minProducerIdle).UnixMilli())
@@ -214,7 +214,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	}
 }
 
-// outcomes counts what became of one kind of proposals.
+// outcomes counts the results of one kind of proposal.
 type outcomes struct{ applied, refused prometheus.Counter }
 
 // OpDone implements commit.Completer.

@@ -21,44 +21,45 @@ type CleanerOptions struct {
 	Interval time.Duration
 	Image    func() *metafsm.Image
 	Table    *partition.Table
-	// Pace slows a cleaning, see partlog.Cleaning; nil leaves that to the store.
+	// Pace throttles compaction, see partlog.Cleaning; nil uses the store's pacing.
 	Pace func(ctx context.Context, bytes int) error
-	// Checkpoint asks for a checkpoint of a shard, and does not wait: only what one has is compacted.
-	// nil: they come in their own time.
+	// Checkpoint requests a checkpoint of a shard without waiting for it. Only checkpointed data is
+	// compacted. If nil, the cleaner waits for the regular checkpoints.
 	Checkpoint func(shard uint64)
 	// Stalls receives the partitions whose compaction is stuck; nil discards them.
 	Stalls *Stalls
-	// Fatal ends the node: an fsync failed (R12).
+	// Fatal stops the node after a failed fsync (R12).
 	Fatal  func(error)
 	Logger zerolog.Logger
-	// Settled tells if the time of day is known well enough to delete for it; nil: always.
+	// Settled reports whether the wall clock is reliable enough for time-based deletion; nil means
+	// always.
 	Settled func() bool
 	// Go runs a pass; nil starts a goroutine. Simulations run it themselves.
 	Go func(pass func())
 }
 
-// Cleaner compacts the partitions of this node whose topics have
-// cleanup.policy=compact, followers too: compaction changes only files of the
-// replica. Of all partitions it copies what keeps files of the write-ahead log that are
-// otherwise useless. It goes through them one at a time on a goroutine that it owns,
-// because that reads and writes much.
+// Cleaner compacts the local partitions of topics with cleanup.policy=compact. It also runs on
+// followers, because compaction changes only local files. For all partitions, it copies out records
+// that keep otherwise unused write-ahead log files alive. The work is I/O-heavy, so it handles one
+// partition at a time on its own goroutine.
 type Cleaner struct {
 	opts  CleanerOptions
 	timer *runtime.Timer
-	asked bool // for checkpoints, in the last pass: the next one does not, or they would never end
+	asked bool // the last pass requested checkpoints; the next must not, or the requests would never stop
 	// tracked is by partition id. Only the running pass uses it.
 	tracked map[uint64]tracking
-	ctx     context.Context //nolint:containedctx // ends the pass under way
+	ctx     context.Context //nolint:containedctx // cancels the running pass
 	cancel  context.CancelFunc
 }
 
-// passed ends a pass of the cleaner; asked tells that it has asked for checkpoints.
+// passed signals the end of a pass; asked is set if the pass requested checkpoints.
 type passed struct{ asked bool }
 
-// afterCheckpoints is the time from such a pass to one that finds them, on most disks.
+// afterCheckpoints is the delay after a pass that requested checkpoints. Most disks have written
+// them by then.
 const afterCheckpoints = time.Second
 
-// NewCleaner creates the actor; it is the actor's producer.
+// NewCleaner returns a new instance of the actor.
 func NewCleaner(opts CleanerOptions) *Cleaner {
 	opts.Interval = cmp.Or(opts.Interval, 15*time.Second)
 	if opts.Go == nil {
@@ -153,7 +154,8 @@ func (c *Cleaner) compact(t *metafsm.Topic, p *metafsm.Partition, l *partlog.Log
 	return state.note(time.UnixMilli(nowMs), done, err)
 }
 
-// askForCheckpoints asks for those that compaction waits for, and tells if there are any.
+// askForCheckpoints requests the checkpoints that compaction is waiting for and reports whether
+// there were any.
 func (c *Cleaner) askForCheckpoints() bool {
 	var shards []uint64
 	for t := range c.opts.Image().Topics() {
@@ -170,7 +172,7 @@ func (c *Cleaner) askForCheckpoints() bool {
 	return len(shards) > 0
 }
 
-// log returns the partition's log if it is here and sound.
+// log returns the partition's log if it is local and intact.
 func (c *Cleaner) log(p *metafsm.Partition) *partlog.Log {
 	h := c.opts.Table.Get(p.ID)
 	if h == nil {

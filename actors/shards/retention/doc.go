@@ -1,7 +1,7 @@
-// Package retention holds the actors that make old records go: [Actor] for
-// cleanup.policy=delete and [Cleaner] for cleanup.policy=compact.
+// Package retention removes old records: [Actor] implements cleanup.policy=delete and [Cleaner]
+// implements cleanup.policy=compact.
 //
-// Retention moves replicated log starts: the leader evaluates a topic's
-// configuration and proposes the result (R5). Compaction replaces files of one
-// replica without changing what the log says, so every replica does its own.
+// Retention advances the replicated log start offset: the leader evaluates the topic's
+// configuration and proposes the result (R5). Compaction rewrites local files without changing
+// replicated state, so every replica compacts independently.
 package retention

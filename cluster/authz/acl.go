@@ -13,7 +13,7 @@ const (
 	// Wildcard is the literal name that covers all resources, and the host that covers all
 	// clients.
 	Wildcard = "*"
-	// UserType begins the principals of users.
+	// UserType is the prefix of user principals.
 	UserType = "User:"
 	// ClusterName is the name of the only resource of the type cluster.
 	ClusterName = "kafka-cluster"
@@ -23,18 +23,18 @@ const (
 	maxTextBytes = 4096
 )
 
-// ACL allows or denies a principal an operation. It has no other identity than its fields.
+// ACL allows or denies an operation for a principal. Its fields are its identity.
 type ACL struct {
 	Type       kmsg.ACLResourceType
 	Pattern    kmsg.ACLResourcePatternType // literal or prefixed
-	Name       string                      // of the resource, or what its name begins with
-	Principal  string                      // such as User:alice; User:* is everybody
+	Name       string                      // resource name or name prefix
+	Principal  string                      // such as User:alice; User:* matches all users
 	Host       string                      // an address, a range such as 10.0.0.0/8, or *
 	Operation  kmsg.ACLOperation
 	Permission kmsg.ACLPermissionType
 }
 
-// Compare orders ACLs: those of one resource stand together.
+// Compare orders ACLs so that those of one resource are adjacent.
 func (a *ACL) Compare(b *ACL) int {
 	return cmp.Or(
 		cmp.Compare(a.Type, b.Type), strings.Compare(a.Name, b.Name), cmp.Compare(a.Pattern, b.Pattern),
@@ -43,7 +43,7 @@ func (a *ACL) Compare(b *ACL) int {
 	)
 }
 
-// Problem returns why an ACL cannot be kept, empty if it can.
+// Problem returns why the ACL is invalid, or "" if it is valid.
 func (a *ACL) Problem() string {
 	_, badRange := netip.ParsePrefix(a.Host)
 	switch {
@@ -71,7 +71,7 @@ func (a *ACL) Problem() string {
 	return ""
 }
 
-// Filter chooses ACLs as DescribeAcls and DeleteAcls do. What is nil or "any" fits all.
+// Filter selects ACLs as DescribeAcls and DeleteAcls do. A nil or "any" field matches everything.
 type Filter struct {
 	Type       kmsg.ACLResourceType
 	Pattern    kmsg.ACLResourcePatternType // match: all patterns that cover the resource of that name
@@ -82,7 +82,7 @@ type Filter struct {
 	Permission kmsg.ACLPermissionType
 }
 
-// Problem returns why a filter makes no sense, empty if it does.
+// Problem returns why the filter is invalid, or "" if it is valid.
 func (f *Filter) Problem() string {
 	switch {
 	case f.Type < kmsg.ACLResourceTypeAny || f.Type > kmsg.ACLResourceTypeUser,
@@ -95,7 +95,7 @@ func (f *Filter) Problem() string {
 	return ""
 }
 
-// Matches reports whether the filter chooses an ACL.
+// Matches reports whether the filter selects an ACL.
 func (f *Filter) Matches(a *ACL) bool {
 	fits := func(want *string, have string) bool { return want == nil || *want == have }
 	return (f.Type == kmsg.ACLResourceTypeAny || f.Type == a.Type) && f.matchesName(a) &&
@@ -116,7 +116,7 @@ func (f *Filter) matchesName(a *ACL) bool {
 	return *f.Name == a.Name
 }
 
-// covers reports whether an ACL is about the resource of that name.
+// covers reports whether the ACL applies to the named resource.
 func (a *ACL) covers(name string) bool {
 	if a.Pattern == kmsg.ACLResourcePatternTypePrefixed {
 		return strings.HasPrefix(name, a.Name)

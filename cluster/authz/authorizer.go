@@ -57,10 +57,10 @@ func (a *Authorizer) isSuper(c Client) bool {
 	return is
 }
 
-// AllowsAny reports whether there may be a resource of a type on which the client may do something:
-// an ACL allows it, and none that denies it covers all that the first one does.
+// AllowsAny reports whether the client may perform op on at least one resource of a type: an ACL
+// allows it, and no deny ACL covers everything that this ACL does.
 func (a *Authorizer) AllowsAny(rules *Rules, c Client, op kmsg.ACLOperation, kind kmsg.ACLResourceType) bool {
-	if a.Allowed(rules, c, kind, "hardcode").Has(op) { // any name: of super users, and where there are no ACLs
+	if a.Allowed(rules, c, kind, "hardcode").Has(op) { // an arbitrary name: handles super users and resources without ACLs
 		return true
 	}
 	own := slices.DeleteFunc(slices.Clone(rules.All()), func(r *ACL) bool {
@@ -74,7 +74,7 @@ func (a *Authorizer) AllowsAny(rules *Rules, c Client, op kmsg.ACLOperation, kin
 	return slices.ContainsFunc(own, allowed)
 }
 
-// concerns reports whether an ACL is about a client.
+// concerns reports whether the ACL applies to a client.
 func (a *ACL) concerns(c Client) bool {
 	hosts, _ := hostsOf(a.Host)
 	return (a.Principal == UserType+c.User || a.Principal == UserType+Wildcard) && (a.Host == Wildcard || hosts.Contains(c.Host))

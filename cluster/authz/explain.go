@@ -2,27 +2,27 @@ package authz
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// Reason is what decides about an operation.
+// Reason is the cause of an authorization decision.
 type Reason uint8
 
-// The reasons, in the order in which they are looked for.
+// The reasons, in evaluation order.
 const (
 	NoAuthorizer Reason = iota
 	SuperUser
 	Denied     // by an ACL
 	AllowedBy  // an ACL
-	NotCovered // there is no ACL for the resource, also none for others
-	NotAllowed // none of those that there are allows it
+	NotCovered // the resource has no ACL for any principal
+	NotAllowed // the resource has ACLs, but none allows the operation
 )
 
-// Decision is what comes of an operation, and why.
+// Decision is the result of an authorization check, with its reason.
 type Decision struct {
 	Allowed bool
 	Reason  Reason
 	ACL     *ACL // of Denied and AllowedBy
 }
 
-// Explain decides as [Authorizer.Allowed] does, and says why. It looks at each ACL.
+// Explain decides like [Authorizer.Allowed] and also returns the reason. It scans all ACLs.
 func (a *Authorizer) Explain(rules *Rules, c Client, op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) Decision {
 	switch {
 	case a == nil:

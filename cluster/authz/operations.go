@@ -22,7 +22,7 @@ var (
 	impliesConfigs  = setOf(kmsg.ACLOperationAlterConfigs)
 )
 
-// known are the operations that there are for each type of resource.
+// known lists the valid operations for each resource type.
 var known = [...]Operations{
 	kmsg.ACLResourceTypeTopic: setOf(kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationCreate, kmsg.ACLOperationDelete,
 		kmsg.ACLOperationAlter, kmsg.ACLOperationDescribe, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs),
@@ -35,11 +35,11 @@ var known = [...]Operations{
 	kmsg.ACLResourceTypeUser:            setOf(kmsg.ACLOperationCreateTokens, kmsg.ACLOperationDescribeTokens),
 }
 
-// Known returns the operations that there are for a type of resource.
+// Known returns the valid operations for a resource type.
 func Known(kind kmsg.ACLResourceType) Operations { return known[kind] }
 
-// granted returns what an ACL allows or denies. Allowing one operation may allow to look;
-// denying it denies nothing else.
+// granted returns the operations that an ACL allows or denies. Allowing an operation may imply
+// Describe or DescribeConfigs; denying one implies nothing.
 func (a *ACL) granted() Operations {
 	if a.Operation == kmsg.ACLOperationAll {
 		return everyOperation

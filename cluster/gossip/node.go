@@ -12,21 +12,21 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// MaxNodeBytes is how long the encoded facts of a node may be: memberlist panics above it.
+// MaxNodeBytes is the maximum size of a node's encoded attributes; memberlist panics above it.
 const MaxNodeBytes = 512
 
-// Health is what a node says about itself. Peers treat it as a hint.
+// Health is a node's self-reported state. Peers treat it as a hint.
 type Health uint8
 
 // The states of health.
 const (
 	HealthUnknown Health = iota
-	// HealthStarting: the node recovers and serves nobody yet.
+	// HealthStarting: the node is recovering and does not serve yet.
 	HealthStarting
 	HealthReady
-	// HealthDegraded: it serves, but something needs a human, like a full disk.
+	// HealthDegraded: the node serves, but needs an operator, for example for a full disk.
 	HealthDegraded
-	// HealthStopping: it is about to leave; its going is no failure.
+	// HealthStopping: the node is shutting down, so its departure is not a failure.
 	HealthStopping
 )
 
@@ -48,27 +48,27 @@ func (h Health) String() string {
 	}
 }
 
-// Node is what a node tells all others about itself. It is a value: copy freely.
+// Node holds the attributes that a node gossips about itself. It is a value and may be copied.
 type Node struct {
 	Name      string // stable logical name, unique in the cluster; the Raft address
 	ClusterID string // empty until the node belongs to a cluster
 	NodeID    int32  // broker id; 0: none yet
-	// BootEpoch must be higher at each start of the same name, whatever happened
-	// to its disk: max(the last one + 1, Unix milliseconds) is.
+	// BootEpoch must increase with each start under the same name, even after a disk loss.
+	// max(previous + 1, Unix milliseconds) satisfies that.
 	BootEpoch uint64
-	Version   string // of the program
+	Version   string // of the binary
 	KafkaAddr string // host:port that other nodes and clients reach
 	RaftAddr  string // host:port of the links between nodes
 	AdminAddr string // host:port of HTTP
 	Rack      string
 	Health    Health
 	Expect    int // how many nodes a new cluster waits for; 0: does not form one
-	// Keyed nodes read encrypted gossip. [Open] says so of itself.
+	// Keyed is set if the node can read encrypted gossip. [Open] sets it.
 	Keyed bool
 	// ClusterName is the operator's name for the cluster. It is optional.
 	ClusterName string
-	// Protection summarizes the node's security settings for the doctor. It is optional, and is left
-	// out if the facts are too long with it.
+	// Protection summarizes the node's security settings for the doctor. It is optional, and is
+	// omitted if the attributes would be too long.
 	Protection string
 
 	seeds seedDigest // maintained by Gossip
@@ -94,7 +94,7 @@ const (
 // ErrMalformed is wrapped by every error of [DecodeNode].
 var ErrMalformed = errors.New("malformed node attributes")
 
-// Encode returns the facts in their wire form. The error says what is too long or wrong.
+// Encode returns the attributes in wire format, or an error if they are invalid or too long.
 func (n *Node) Encode() ([]byte, error) {
 	if err := n.validate(); err != nil {
 		return nil, err
@@ -139,8 +139,8 @@ func (n *Node) options() [][2]string {
 	return slices.DeleteFunc(all, func(o [2]string) bool { return o[1] == "" })
 }
 
-// encodeFitting is Encode, but drops the protection and then the seeds from n if the facts are too
-// long with them.
+// encodeFitting is like Encode, but drops the protection and then the seeds from n if the
+// attributes are too long.
 func (n *Node) encodeFitting() ([]byte, error) {
 	if meta, err := n.Encode(); err == nil {
 		return meta, nil
@@ -153,8 +153,8 @@ func (n *Node) encodeFitting() ([]byte, error) {
 	return n.Encode()
 }
 
-// DecodeNode reads what Encode, of this or a later version, has written. It
-// takes no more memory than the input is long, and fails with [ErrMalformed].
+// DecodeNode decodes the output of Encode from this or a later version. Its allocations are bounded
+// by the input size. Errors wrap [ErrMalformed].
 func DecodeNode(b []byte) (Node, error) {
 	if len(b) > MaxNodeBytes {
 		return Node{}, fmt.Errorf("%w: %d bytes", ErrMalformed, len(b))
@@ -178,7 +178,7 @@ func DecodeNode(b []byte) (Node, error) {
 	return n, nil
 }
 
-// nodeReader reads fields; its error sticks.
+// nodeReader reads fields and keeps the first error.
 type nodeReader struct {
 	left  *bytes.Reader
 	dec   *msgpack.Decoder
@@ -223,7 +223,7 @@ func (r *nodeReader) uint64() (v uint64) {
 	return v
 }
 
-// between reads a number and refuses what the field cannot hold.
+// between reads a number and rejects it if it is out of range.
 func (r *nodeReader) between(low, high int64) (v int64) {
 	if r.err == nil {
 		v, r.err = r.dec.DecodeInt64()
@@ -298,7 +298,7 @@ func (n *Node) validate() error {
 	return nil
 }
 
-// checkReachable refuses addresses that mean something else on another machine.
+// checkReachable rejects wildcard addresses, which other machines cannot connect to.
 func checkReachable(addr string) error {
 	if addr == "" {
 		return nil // not offered

@@ -15,18 +15,18 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// foreignSentence begins the reason of every refused cluster, by which Join
-// recognizes its own words in memberlist's error.
+// foreignSentence prefixes every rejection of another cluster. Join uses it to recognize that
+// rejection in memberlist's error.
 const foreignSentence = "clusters stay apart:"
 
-// quiet is how long the same refusal or conflict is not repeated.
+// quiet is the minimum interval between two reports of the same rejection or conflict.
 const quiet = 30 * time.Second
 
-// table is what this node knows about itself and others, behind one short lock
-// that is never held while memberlist is called. Events are handed over under
-// it, so that their order is that of the changes.
+// table holds the gossip state of this node and its peers. Its lock is held briefly and never
+// across a call to memberlist. Events are emitted under the lock, so they have the order of the
+// changes.
 type table struct {
-	name    string // ours, and our gossip address
+	name    string // this node's name; addr is its gossip address
 	addr    string
 	log     zerolog.Logger
 	metrics *metrics
@@ -38,25 +38,25 @@ type table struct {
 	members map[string]Member
 	seq     uint64
 	gate    *gate // nil without Options.Admission
-	// Of the check that a join was accepted.
+	// State for verifying that a join was accepted.
 	confirmed bool
 	rival     rival
 }
 
-// facts are what we tell about ourselves, never changed once published.
+// facts are this node's attributes. They are immutable once published.
 type facts struct {
 	Node
 	meta []byte // encoded
 }
 
-// rival is another process that peers, or it itself, show under our name.
+// rival is another process that uses this node's name.
 type rival struct {
 	addr  string // empty: none
 	epoch uint64
 }
 
-// cluster returns the cluster this node counts as part of, without what the
-// named member says. The caller holds mu.
+// cluster returns this node's cluster ID or, if it has none, that of a member other than without.
+// The caller holds mu.
 func (t *table) cluster(without string) string {
 	if id := t.self.Load().ClusterID; id != "" {
 		return id
@@ -71,7 +71,7 @@ func (t *table) cluster(without string) string {
 
 func foreign(mine, theirs string) bool { return mine != "" && theirs != "" && mine != theirs }
 
-// admit decides whether a node that somebody calls alive may be one of ours.
+// admit decides whether a node that is reported alive may become a member.
 func (t *table) admit(p *memberlist.Node) error {
 	if p.Name == t.name {
 		return nil
@@ -101,7 +101,7 @@ func (t *table) admit(p *memberlist.Node) error {
 	return fmt.Errorf("%w", sentenceError(reason))
 }
 
-// sentenceError is an error that says only that.
+// sentenceError is an error that consists of a fixed text.
 type sentenceError string
 
 func (e sentenceError) Error() string { return string(e) }
@@ -111,7 +111,7 @@ func sentence(mine, theirs, peer, addr string) string {
 		"or, to move a node to the other cluster, start it with an empty data directory", foreignSentence, mine, peer, addr, theirs)
 }
 
-// refused reports a refusal, once in a while per peer. The caller holds mu.
+// refused reports a rejected peer, rate-limited per peer. The caller holds mu.
 func (t *table) refused(peer, addr, reason string) {
 	t.metrics.refused.Inc()
 	if !t.recent.allow("refused " + peer + " " + addr) {
@@ -121,21 +121,21 @@ func (t *table) refused(peer, addr, reason string) {
 	t.events(&Refused{Peer: peer, Addr: addr, Reason: reason})
 }
 
-// expel hides a member that turned out to be foreign. The caller holds mu.
+// expel hides a member that turned out to belong to another cluster. The caller holds mu.
 func (t *table) expel(m Member) {
 	delete(t.members, m.Name)
 	t.seq++
 	t.events(&Gone{Seq: t.seq, Member: m, Foreign: true})
 }
 
-// alive enters a node that memberlist has admitted or that has new facts.
+// alive records a node that memberlist has admitted or whose attributes have changed.
 func (t *table) alive(p *memberlist.Node) {
 	if p.Name == t.name {
 		return
 	}
 	n, err := DecodeNode(p.Meta)
 	if err != nil {
-		return // admit has refused it
+		return // admit has rejected it
 	}
 	m := Member{Node: n, Addr: address(p)}
 	t.mu.Lock()
@@ -159,15 +159,15 @@ func (t *table) dead(name string) {
 	defer t.mu.Unlock()
 	m, ok := t.members[name]
 	if !ok {
-		return // ourselves, or hidden
+		return // this node, or a hidden one
 	}
 	delete(t.members, name)
 	t.seq++
 	t.events(&Gone{Seq: t.seq, Member: m})
 }
 
-// merge decides on the exchange of a join, ours or a peer's, and looks for
-// ourselves in what the peer sees.
+// merge accepts or rejects the state exchange of a join in either direction, and checks how the
+// peer sees this node.
 func (t *table) merge(peers []*memberlist.Node) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -175,7 +175,7 @@ func (t *table) merge(peers []*memberlist.Node) error {
 	var stranger *memberlist.Node
 	var theirs string
 	var live []Member
-	related := false // some peer is of our cluster: single strangers are kept out one by one
+	related := false // a peer is in our cluster; foreign nodes are then rejected individually
 	for _, p := range peers {
 		if p.State == memberlist.StateDead || p.State == memberlist.StateLeft {
 			continue
@@ -190,7 +190,7 @@ func (t *table) merge(peers []*memberlist.Node) error {
 		}
 		live = append(live, Member{Node: n, Addr: address(p)})
 		if mine == "" {
-			mine = n.ClusterID // two of them at once would be ambiguous
+			mine = n.ClusterID // two different clusters would be ambiguous
 		}
 		switch {
 		case foreign(mine, n.ClusterID):
@@ -226,7 +226,7 @@ func (t *table) screenExchange(live []Member) error {
 	return sentenceError(reason)
 }
 
-// lookAtMyself notes how a peer sees our name. The caller holds mu.
+// lookAtMyself records a peer's entry for this node's name. The caller holds mu.
 func (t *table) lookAtMyself(epoch uint64, addr string) {
 	switch {
 	case addr == t.addr && epoch == t.self.Load().BootEpoch:
@@ -236,7 +236,7 @@ func (t *table) lookAtMyself(epoch uint64, addr string) {
 	}
 }
 
-// conflict is told of two addresses under one name, one of which memberlist refuses.
+// conflict handles two addresses under one name, one of which memberlist rejects.
 func (t *table) conflict(existing, other *memberlist.Node) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -262,14 +262,15 @@ func (t *table) conflict(existing, other *memberlist.Node) {
 	}
 }
 
-// standing returns whether a peer shows us, and who else claims our name.
+// standing returns whether a peer lists this node, any other process that uses its name, and its
+// boot epoch.
 func (t *table) standing() (confirmed bool, r rival, epoch uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.confirmed, t.rival, t.self.Load().BootEpoch
 }
 
-// setSelf replaces our facts, and expels members that are foreign from now on.
+// setSelf replaces this node's attributes and expels members that now belong to another cluster.
 func (t *table) setSelf(n Node, meta []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -282,7 +283,7 @@ func (t *table) setSelf(n Node, meta []byte) {
 	}
 }
 
-// mute ends the events: timers of memberlist outlive its shutdown.
+// mute stops events, because memberlist's timers outlive its shutdown.
 func (t *table) mute() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -311,7 +312,7 @@ type limiter struct {
 	last  map[string]time.Time
 }
 
-// limiterKeys bounds the memory; beyond it the limiter starts anew.
+// limiterKeys bounds the limiter's memory. At this size it is cleared.
 const limiterKeys = 1024
 
 func newLimiter(every time.Duration) *limiter {

@@ -13,9 +13,9 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Faults cuts the way from this node to others: packets vanish, connections
-// fail. A partition needs it on both sides, a one-way cut on one. The zero
-// value cuts nothing. Any goroutine may call its methods.
+// Faults blocks traffic from this node to others: packets are dropped and connections fail. Use it
+// on both sides for a partition, or on one for a one-way cut. The zero value blocks nothing. Its
+// methods are goroutine-safe.
 type Faults struct {
 	mu  sync.Mutex
 	cut atomic.Pointer[map[string]bool]
@@ -35,7 +35,7 @@ func (f *Faults) Cut(addrs ...string) {
 	f.cut.Store(&next)
 }
 
-// Heal ends all cuts. Nodes that took each other for gone stay apart until a Join.
+// Heal removes all cuts. Nodes that have declared each other dead stay separated until a Join.
 func (f *Faults) Heal() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -52,7 +52,7 @@ func (f *Faults) isCut(addr string) bool {
 
 var errCut = errors.New("cut off by an injected fault")
 
-// transport is memberlist's own one with our advertised address and the faults.
+// transport wraps memberlist's transport to add the advertised address and fault injection.
 type transport struct {
 	*memberlist.NetTransport
 	faults *Faults
@@ -60,16 +60,16 @@ type transport struct {
 	port   int
 	seal   atomic.Pointer[sealer] // nil: memberlist encrypts everything or nothing
 
-	streams chan net.Conn // of others
+	streams chan net.Conn // inbound connections
 	ended   chan struct{}
 	end     func() // closes ended
 }
 
-// streamsMax is how many connections may be open that others have made. Each is over in
-// moments, or given up after Pace.TCPTimeout.
+// streamsMax limits the open inbound connections. Each is short-lived, or times out after
+// Pace.TCPTimeout.
 const streamsMax = 64
 
-// stream is a connection that another node has made, or somebody else.
+// stream is an inbound connection, not necessarily from a node.
 type stream struct {
 	net.Conn
 	leave func()
@@ -81,7 +81,8 @@ func (s *stream) Close() error {
 	return s.Conn.Close()
 }
 
-// bound hands streams on, and closes those that are too many, until the transport ends.
+// bound forwards inbound connections and closes those above streamsMax, until the transport shuts
+// down.
 func (t *transport) bound() {
 	var open atomic.Int64
 	for {
@@ -107,19 +108,19 @@ func (t *transport) bound() {
 	}
 }
 
-// StreamCh returns the connections that others make.
+// StreamCh returns the inbound connections.
 func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
 
-// Shutdown ends the transport. Until it has ended somebody takes what has arrived.
+// Shutdown closes the transport. Its channels must be drained until it returns.
 func (t *transport) Shutdown() error {
 	defer t.end()
 	return t.NetTransport.Shutdown()
 }
 
-// bindTries is how often a free port is tried that is free for TCP and taken for UDP.
+// bindTries bounds the attempts to find a port that is free for both TCP and UDP.
 const bindTries = 10
 
-// listen binds TCP and UDP to the same port; advertise is asked with that port.
+// listen binds TCP and UDP to the same port.
 func listen(ip net.IP, port int, conf memberlist.NetTransportConfig, faults *Faults) (*transport, error) {
 	conf.BindAddrs, conf.BindPort = []string{ip.String()}, port
 	var err error
@@ -180,8 +181,8 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	return t.DialAddressTimeout(memberlist.Address{Addr: addr}, timeout)
 }
 
-// discard ends a transport that no memberlist has taken over: its readers may
-// wait for somebody to take what has arrived.
+// discard closes a transport that no memberlist owns. It drains the channels, because the
+// transport's readers may be blocked on them.
 func (t *transport) discard() {
 	done := make(chan struct{})
 	go func() {

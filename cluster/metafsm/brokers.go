@@ -22,9 +22,9 @@ type Member struct {
 
 func (m *Member) fields(x *codec) { x.str(&m.Name); x.u64(&m.ReplicaID) }
 
-// InitCluster forms the cluster. The members get the broker ids 1, 2, ... in
-// their order and stay fenced until they register. Repeating it with the same
-// cluster id does nothing; another id is INCONSISTENT_CLUSTER_ID.
+// InitCluster bootstraps the cluster. The members get the broker IDs 1, 2, ... in order and stay
+// fenced until they register. Repeating it with the same cluster ID has no effect; another ID fails
+// with INCONSISTENT_CLUSTER_ID.
 type InitCluster struct {
 	ClusterID string
 	MetaShard uint64 // id of the metadata shard; other shards get higher ids
@@ -69,19 +69,18 @@ func (c *InitCluster) apply(d *draft) Result {
 	return Result{ShardID: s.ID}
 }
 
-// RegisterBroker makes a started node known. A name keeps its id indefinitely; the
-// boot epoch must not fall. The broker is unfenced by it.
+// RegisterBroker registers and unfences a started node. A name keeps its ID permanently, and its
+// boot epoch must not decrease.
 type RegisterBroker struct {
 	Name      string
 	BootEpoch uint64
 	Listeners []Listener
 	Rack      string
-	// MaxLevel is the highest level the node's program supports. A program
-	// older than the cluster's level is refused with UNSUPPORTED_VERSION.
+	// MaxLevel is the highest feature level that the node's binary supports. If it is below the
+	// cluster's level, the command fails with UNSUPPORTED_VERSION.
 	MaxLevel uint32
-	// ID is the id a new name wants, 0 for the next free one. An id that is
-	// taken, or other than the one the name has, is
-	// DUPLICATE_BROKER_REGISTRATION.
+	// ID is the requested broker ID, or 0 for the next free one. An ID that is taken, or differs
+	// from the name's existing ID, fails with DUPLICATE_BROKER_REGISTRATION.
 	ID int32
 }
 
@@ -154,8 +153,8 @@ func (c *RegisterBroker) newID(i *Image, b *Broker) Result {
 	return Result{}
 }
 
-// FenceBroker fences or unfences a broker. It holds for the named boot epoch
-// only, so that a late one cannot hit a restarted node.
+// FenceBroker fences or unfences a broker. It applies only to the given boot epoch, so a delayed
+// command cannot affect a restarted node.
 type FenceBroker struct {
 	ID        int32
 	BootEpoch uint64
@@ -183,8 +182,8 @@ func (c *FenceBroker) apply(d *draft) Result {
 	return Result{BrokerID: c.ID}
 }
 
-// CordonBroker says whether a broker gets new replicas, leaders and partitions.
-// What it has stays. It outlasts restarts of the broker.
+// CordonBroker stops or resumes assigning new replicas, leaderships and partitions to a broker.
+// Existing ones stay. The setting survives restarts of the broker.
 type CordonBroker struct {
 	ID       int32
 	Cordoned bool
@@ -207,13 +206,13 @@ func (c *CordonBroker) apply(d *draft) Result {
 	return Result{BrokerID: c.ID}
 }
 
-// labelsLevel is the level from which on brokers have labels.
+// labelsLevel is the feature level that introduces broker labels.
 const labelsLevel = 2
 
 // HasLabels reports whether the cluster's level allows [LabelBroker].
 func (i *Image) HasLabels() bool { return i.level >= labelsLevel }
 
-// LabelBroker says what people call a broker. It outlasts restarts of the broker.
+// LabelBroker sets a broker's display name, which survives restarts of the broker.
 type LabelBroker struct {
 	ID    int32
 	Label string
@@ -241,7 +240,7 @@ func (c *LabelBroker) apply(d *draft) Result {
 	return Result{BrokerID: c.ID}
 }
 
-// RemoveBroker forgets a fenced broker that is a member of no shard.
+// RemoveBroker removes a fenced broker that is not a member of any shard.
 type RemoveBroker struct{ ID int32 }
 
 func (c *RemoveBroker) kind() Kind { return KindRemoveBroker }

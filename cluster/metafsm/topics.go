@@ -7,9 +7,9 @@ import (
 // MaxPartitions bounds the partitions of one topic.
 const MaxPartitions = 100_000
 
-// CreateTopic makes a topic. The proposer has chosen the id, a shard for each
-// partition (package placement) and the factor (ResolveFactor). Repeating it
-// with the id of the topic that exists does nothing.
+// CreateTopic creates a topic. The proposer chooses the ID, a shard for each partition (package
+// placement) and the replication factor (ResolveFactor). Repeating it with the existing topic's ID
+// has no effect.
 type CreateTopic struct {
 	Name          string
 	ID            TopicID
@@ -17,7 +17,7 @@ type CreateTopic struct {
 	Factor        int16
 	FollowsTarget bool
 	Shards        []uint64   // by partition index
-	Overrides     []Override // sorted by key, no key twice
+	Overrides     []Override // sorted by key, without duplicates
 	Terms         []ShardTerm
 }
 
@@ -73,7 +73,7 @@ func (c *CreateTopic) apply(d *draft) Result {
 
 func (c *CreateTopic) policy(before, after *Image) Result {
 	if old := before.Topic(c.Name); old != nil {
-		return Result{} // a repetition
+		return Result{} // a repeated command
 	}
 	if reason := CheckFactor(c.Factor, len(before.brokers)); reason != "" && !c.FollowsTarget {
 		return refuse(kerr.InvalidReplicationFactor, "%s", reason)
@@ -81,8 +81,8 @@ func (c *CreateTopic) policy(before, after *Image) Result {
 	return checkOverrides(after, c.Overrides, c.Factor)
 }
 
-// addPartitions gives t one more partition in each of the shards. It changes t,
-// which must not be shared yet.
+// addPartitions adds one partition to t for each of the shards. It modifies t, which must not be
+// shared yet.
 func (d *draft) addPartitions(t *Topic, shards []uint64, ts []ShardTerm) Result {
 	i := &d.image
 	total := len(t.Partitions) + len(shards)
@@ -115,7 +115,7 @@ func (d *draft) addPartitions(t *Topic, shards []uint64, ts []ShardTerm) Result 
 	return Result{}
 }
 
-// linkPartition makes a partition findable by its id and by its shard.
+// linkPartition adds a partition to the ID index and to its shard.
 func (d *draft) linkPartition(t *Topic, p Partition) {
 	x := &d.image.topics
 	x.partitions = x.partitions.put(p.ID, p.ID, partitionRef{topic: t.ID, index: p.Index})
@@ -134,8 +134,8 @@ func (d *draft) insertTopic(t *Topic) {
 	}
 }
 
-// DeleteTopic removes a topic, by id if one is given, otherwise by name. Its
-// partitions are left to their shards to close.
+// DeleteTopic removes a topic, by ID if one is given, otherwise by name. The shards close its
+// partitions asynchronously.
 type DeleteTopic struct {
 	Name  string
 	ID    TopicID
@@ -175,9 +175,8 @@ func (c *DeleteTopic) apply(d *draft) Result {
 	return Result{Topic: t}
 }
 
-// CreatePartitions grows a topic to Count partitions; the new ones go to the
-// given shards in order. A plan for another number of new partitions than are
-// missing is stale.
+// CreatePartitions grows a topic to Count partitions and assigns the new ones to Shards in order.
+// The command is stale if len(Shards) differs from the number of missing partitions.
 type CreatePartitions struct {
 	Topic  string
 	Count  int32

@@ -17,10 +17,10 @@ func (p Preference) Describe(image *metafsm.Image) string {
 	return fmt.Sprintf("shard %d: broker %s becomes the preferred leader instead of broker %s", p.Command.Shard, image.NodeNames(p.To), image.NodeNames(p.From))
 }
 
-// EvenLeaders returns the fewest changes of preferred leaders after which no
-// live node is preferred by two shards more than another that could take one,
-// kind by kind. Shards whose preferred leader is away keep it: it comes back to
-// them.
+// EvenLeaders returns the fewest changes of preferred leaders that balance each kind of shard.
+// Afterwards no live node is the preferred leader of two more shards than another node that could
+// take one. A shard whose preferred leader is unreachable keeps it, so that leadership returns to
+// that node.
 func EvenLeaders(i *metafsm.Image) []Preference {
 	var out []Preference
 	for _, kind := range []metafsm.ShardKind{metafsm.Coordination, metafsm.Data} {
@@ -32,7 +32,7 @@ func EvenLeaders(i *metafsm.Image) []Preference {
 			}
 		}
 		for more := true; more; more = b.improve() {
-			continue // each round lowers the sum of squares, so it ends
+			continue // each round lowers the sum of squares, so the loop terminates
 		}
 		for _, s := range b.shards {
 			if to := b.first[s.ID]; to != s.Replicas[0].NodeID {
@@ -49,17 +49,17 @@ func EvenLeaders(i *metafsm.Image) []Preference {
 type balance struct {
 	layout *layout
 	shards []*metafsm.Shard
-	first  map[uint64]int32 // present preference by shard
+	first  map[uint64]int32 // current preferred leader, by shard
 }
 
-// hop is how a search came to a node: by giving it a shard that another had.
+// hop is the search step that reached a node: moving a shard's preference to it from another node.
 type hop struct {
 	shard *metafsm.Shard
 	from  int32
 }
 
-// improve moves one preference from a node that has two more than another to
-// that one, if need be through nodes between, and reports whether it could.
+// improve moves one preference from a node to another that has at least two fewer, through
+// intermediate nodes if necessary, and reports whether it could.
 func (b *balance) improve() bool {
 	count := make(map[int32]int)
 	for _, n := range b.first {

@@ -47,8 +47,8 @@ const (
 
 	answerRefused = 1
 
-	// blockBytes is what Dragonboat's writer puts into one chunk, with the
-	// checksum behind it and in the first chunk a header before it.
+	// blockBytes is the payload of one chunk from Dragonboat's writer. A checksum follows it, and
+	// in the first chunk a header precedes it.
 	blockBytes          = 2 << 20
 	blockChecksumBytes  = 4
 	snapshotHeaderBytes = 1024
@@ -58,7 +58,7 @@ const (
 	maxMembers = 1 << 16
 )
 
-// chunk is a chunk frame in parts.
+// chunk is a decoded chunk frame.
 type chunk struct {
 	stream, shard, to, from  uint64
 	index, term, onDiskIndex uint64
@@ -111,8 +111,8 @@ func appendMembership(dst []byte, m *pb.Membership) []byte {
 	return dst
 }
 
-// decodeChunk parses a chunk frame behind its header and checks what a frame
-// says by itself. data aliases it.
+// decodeChunk parses the body of a chunk frame and runs the checks that need no other state. The
+// chunk's data aliases body.
 func decodeChunk(body []byte) (*chunk, error) {
 	r := reader{rest: body}
 	c := &chunk{}
@@ -171,8 +171,8 @@ func (r *reader) count(size int) int {
 	return int(n)
 }
 
-// check refuses what no honest sender writes and what would make Dragonboat
-// panic, here or behind its log.
+// check rejects chunks that a correct sender never writes and that would make Dragonboat panic,
+// immediately or later through its log.
 func (c *chunk) check() error {
 	switch {
 	case c.stream == 0 || c.shard == 0 || c.to == 0 || c.from == 0 || c.to == c.from:
@@ -226,8 +226,8 @@ func (c *chunk) checkMembers() error {
 	return nil
 }
 
-// chunkOf translates what Dragonboat's stream writer produces. Only streams
-// of on-disk state machines exist here: one file, named after its index.
+// chunkOf converts a chunk from Dragonboat's stream writer. Only streams of on-disk state machines
+// are supported: one file, named after its index.
 func chunkOf(p *pb.Chunk, stream uint64) (*chunk, error) {
 	c := &chunk{
 		stream: stream, shard: p.ShardID, to: p.ReplicaID, from: p.From,
@@ -249,7 +249,7 @@ func chunkOf(p *pb.Chunk, stream uint64) (*chunk, error) {
 // chunkFile is the name that Dragonboat gives a snapshot's file.
 func chunkFile(index uint64) string { return fmt.Sprintf("snapshot-%016X.gbsnap", index) }
 
-// dragonboat translates back.
+// dragonboat converts the chunk back to Dragonboat's type.
 func (c *chunk) dragonboat(deployment uint64) pb.Chunk {
 	p := pb.Chunk{
 		ShardID: c.shard, ReplicaID: c.to, From: c.from, ChunkId: c.id, FileChunkId: c.id,
@@ -302,9 +302,8 @@ func skipPreamble(r io.Reader) error {
 	return nil
 }
 
-// streamID returns the number in the preamble of a first chunk's data, after
-// it has checked all before it: Dragonboat panics on a header that it cannot
-// use.
+// streamID returns the stream number from the preamble of a first chunk. It validates everything
+// before the preamble, because Dragonboat panics on an invalid header.
 func streamID(data []byte) (uint64, error) {
 	if len(data) < snapshotHeaderBytes+len(emptySessions)+preambleBytes {
 		return 0, fmt.Errorf("first block of %d bytes", len(data))
@@ -348,7 +347,7 @@ func checkSnapshotHeader(b []byte) error {
 	return nil
 }
 
-// answer is an answer frame in parts.
+// answer is a decoded answer frame.
 type answer struct {
 	stream, taken uint64
 	refused       bool

@@ -31,19 +31,19 @@ const (
 	frameVersion     = 1
 	frameHeaderBytes = 9
 	flagReject       = 1
-	// minEntryBytes and minMessageBytes are the shortest encodings. They bound
-	// what a count in a frame can make the decoder allocate.
+	// minEntryBytes and minMessageBytes are the sizes of the shortest encodings. They bound the
+	// memory that a count in a frame can make the decoder allocate.
 	minEntryBytes   = 7
 	minMessageBytes = 12
-	// frameTargetBytes is where a frame ends: a Replicate that is longer is
-	// sent as several. It bounds the memory that one surviving entry pins at
-	// the receiver, and makes frames small against a lane's window.
+	// frameTargetBytes is the size at which a frame is flushed; a longer Replicate is split. It
+	// bounds the memory that one retained entry pins at the receiver, and keeps frames small
+	// relative to a lane's window.
 	frameTargetBytes = 1 << 20
-	// frameMaxBytes is how long a frame may become by what joins an entry. Links take
-	// little more than the longest entry, which so travels alone.
+	// frameMaxBytes limits a frame that holds more than one entry. Links accept little more than
+	// the largest entry, so such an entry is sent alone.
 	frameMaxBytes = 32 << 20
-	// copyBelow is the command length up to which copying is cheaper than an
-	// element of its own in the writer's vector.
+	// copyBelow is the command length below which copying is cheaper than a separate buffer in the
+	// vectored write.
 	copyBelow = 1 << 10
 	// numberLimit bounds terms, indexes and ids, so that sums cannot overflow.
 	numberLimit = 1 << 62
@@ -57,7 +57,7 @@ type frameEncoder struct {
 	deployment uint64
 	lane       Lane
 	bufs       [][]byte
-	head       []byte // grows behind what bufs already names
+	head       []byte // append-only; bufs references its earlier parts
 	cut        int    // head[cut:] is not in bufs yet
 	bytes      int    // of bufs
 }
@@ -72,7 +72,7 @@ func (e *frameEncoder) begin() {
 // size returns the bytes of the frame so far.
 func (e *frameEncoder) size() int { return e.bytes + len(e.head) - e.cut }
 
-// flush hands over the frame under construction, if there is one.
+// flush emits the frame under construction, if there is one.
 func (e *frameEncoder) flush(emit func(Frame) bool) bool {
 	if e.head == nil {
 		return true
@@ -83,8 +83,8 @@ func (e *frameEncoder) flush(emit func(Frame) bool) bool {
 	return emit(f)
 }
 
-// seal moves the unnamed part of head into bufs. What bufs names is never
-// written again: head only grows, into new memory once it is full.
+// seal moves head[cut:] into bufs. Bytes that bufs references are never written again, because head
+// is only appended to.
 func (e *frameEncoder) seal() {
 	if e.cut == len(e.head) {
 		return
@@ -95,9 +95,8 @@ func (e *frameEncoder) seal() {
 	e.cut = len(e.head)
 }
 
-// add encodes a message, in several parts if it is a long Replicate. It
-// reports false when a frame was refused; the rest of the message is then
-// pointless and left out.
+// add encodes a message, in several parts if it is a long Replicate. It returns false if a frame
+// was rejected, and then skips the rest of the message.
 func (e *frameEncoder) add(m *pb.Message, emit func(Frame) bool) bool {
 	part := *m
 	for {
@@ -122,8 +121,8 @@ func (e *frameEncoder) add(m *pb.Message, emit func(Frame) bool) bool {
 	}
 }
 
-// fit returns how many entries go into one message, and the bytes of their commands:
-// as many as reach the target, at least one.
+// fit returns the number of entries for one message and the size of their commands. It takes
+// entries until frameTargetBytes is reached, and at least one.
 func fit(entries []pb.Entry) (n, bytes int) {
 	for n < len(entries) && bytes < frameTargetBytes {
 		size := len(entries[n].Cmd)
@@ -177,8 +176,7 @@ func splitFrame(frame []byte, deployment uint64) (version byte, body []byte, err
 	return frame[0], frame[frameHeaderBytes:], nil
 }
 
-// decodeMessages parses a frame of messages behind its header. Commands alias
-// it.
+// decodeMessages parses the body of a message frame. The returned commands alias body.
 func decodeMessages(body []byte) ([]pb.Message, error) {
 	r := reader{rest: body}
 	var out []pb.Message
@@ -192,8 +190,7 @@ func decodeMessages(body []byte) ([]pb.Message, error) {
 	return out, nil
 }
 
-// reader takes values off the front of a frame; bad is set by the first that
-// is not there.
+// reader consumes values from the front of a frame. The first missing value sets bad.
 type reader struct {
 	rest []byte
 	bad  bool

@@ -16,9 +16,9 @@ import (
 	"chronik/wal/vfs"
 )
 
-// removeUnused removes Raft's directory if the log has no replica: then it belongs to nobody,
-// and may be half made. Dragonboat writes its files in place, and a part of one, which a first
-// start leaves that was interrupted, it takes for damage indefinitely.
+// removeUnused removes Raft's directory if the log has no replica. The directory is then unused and
+// may be incomplete: Dragonboat writes its files in place, and would treat a partial file from an
+// interrupted first start as corruption on every later start.
 func removeUnused(opts *Options) error {
 	stored, err := opts.Log.ListNodeInfo()
 	if err != nil || len(stored) > 0 {
@@ -27,8 +27,8 @@ func removeUnused(opts *Options) error {
 	return opts.FS.RemoveAll(opts.Dir)
 }
 
-// dragonFS presents our file system port to Dragonboat, which keeps its flag
-// files, snapshot records and snapshots that are being received on it.
+// dragonFS adapts vfs.FS for Dragonboat, which uses it for flag files, snapshot records and
+// incoming snapshots.
 type dragonFS struct {
 	inner vfs.FS
 	host  *Host
@@ -49,14 +49,14 @@ func (d dragonFS) Create(name string) (lvfs.File, error) {
 }
 
 const (
-	// shrunkSuffix is that of the small file that takes the place of a snapshot once it is
-	// installed. That gives back its room, and panics if the disk has none for it.
+	// shrunkSuffix marks the small file that replaces a snapshot after it is installed. Writing it
+	// frees the snapshot's space, but Dragonboat panics if the disk is full.
 	shrunkSuffix = ".shrunk"
 	roomPause    = time.Second
 )
 
-// try does something to a file, again and again if that is what room is waited for. A host
-// that ends meanwhile halts, and the next start goes on with it.
+// try runs a file operation. For a shrunk snapshot file, it retries while the disk is full. If the
+// host stops meanwhile, it halts, and the next start resumes the operation.
 func (d dragonFS) try(name string, do func() error) error {
 	err := do()
 	for vfs.IsFull(err) && strings.HasSuffix(name, shrunkSuffix) {
@@ -70,12 +70,12 @@ func (d dragonFS) try(name string, do func() error) error {
 	return d.unlessFull(name, err)
 }
 
-// removedMark is the file by which Dragonboat tells the directory of a removed replica. It panics
-// if the disk has no room for it, while it holds the lock that all replicas need now and then.
+// removedMark is the file with which Dragonboat marks the directory of a removed replica. On a full
+// disk Dragonboat panics while it holds a lock that all replicas need.
 const removedMark = "DELETED.dragonboat"
 
-// mark makes such a file, or does without: the log has forgotten the replica by then, and nobody
-// starts another one under its id (R20).
+// mark creates the removedMark file, or skips it on a full disk. That is safe: the log has already
+// dropped the replica, and its ID is never reused (R20).
 func (d dragonFS) mark(name string, f vfs.File, err error) (lvfs.File, error) {
 	if vfs.IsFull(err) {
 		return &unmarked{dragonDir{fs: d, name: filepath.Dir(name)}}, nil
@@ -90,7 +90,7 @@ func (d dragonFS) mark(name string, f vfs.File, err error) (lvfs.File, error) {
 // mark is a file that may stay empty.
 type mark struct{ lvfs.File }
 
-// Write writes what there is room for.
+// Write ignores a full disk.
 func (m *mark) Write(p []byte) (int, error) {
 	n, err := m.File.Write(p)
 	if vfs.IsFull(err) {
@@ -112,7 +112,7 @@ func unlessRoomless(err error) error {
 	return err
 }
 
-// unmarked takes the place of a mark that there is not.
+// unmarked stands in for a mark file that could not be created.
 type unmarked struct{ dragonDir }
 
 // Write writes nothing.
@@ -121,11 +121,11 @@ func (*unmarked) Write(p []byte) (int, error) { return len(p), nil }
 // Sync has nothing to do.
 func (*unmarked) Sync() error { return nil }
 
-// recordDir is in the name of the directory in which Dragonboat prepares a snapshot record.
+// recordDir is part of the name of the directory in which Dragonboat prepares a snapshot record.
 const recordDir = ".generating"
 
-// unlessFull turns a lack of room for a snapshot record into what Dragonboat takes for a
-// reason to give it up: it panics over other errors. The log is cut another time then.
+// unlessFull converts a full-disk error on a snapshot record to ErrSnapshotAborted, because
+// Dragonboat panics on any other error. The log is then compacted later.
 func (d dragonFS) unlessFull(name string, err error) error {
 	if vfs.IsFull(err) && strings.Contains(name, recordDir) {
 		d.host.noRecord.Store(&err)
@@ -270,13 +270,12 @@ type dragonFile struct {
 	written int
 }
 
-// syncAbove is how much may be written to a file between open and close
-// without a sync. Dragonboat opens a snapshot's file for each piece that it
-// receives and syncs it behind the last; by then it should have little to do,
-// and the log's own syncs should not wait for all of it (R15).
+// syncAbove is the number of written bytes from which Close syncs the file. Dragonboat reopens a
+// snapshot's file for each received chunk and syncs only after the last one. Syncing earlier keeps
+// that final fsync short, so that it does not delay the log's own fsyncs (R15).
 const syncAbove = 1 << 20
 
-// Close closes the file, and syncs it if much was written.
+// Close closes the file, after a sync if at least syncAbove bytes were written.
 func (f *dragonFile) Close() error {
 	if f.written < syncAbove {
 		return f.close()
@@ -308,7 +307,7 @@ func (f *dragonFile) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// WriteAt, Sync and Write wait for room, or give up a snapshot record.
+// WriteAt, Sync and Write handle a full disk by waiting for space or by aborting a snapshot record.
 func (f *dragonFile) WriteAt(p []byte, off int64) (n int, err error) {
 	err = f.fs.try(f.Name(), func() (err error) {
 		n, err = f.File.WriteAt(p, off)

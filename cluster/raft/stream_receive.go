@@ -15,8 +15,8 @@ type incomingKey struct {
 	stream uint64
 }
 
-// incoming is a snapshot that is being received. A goroutine of its own hands
-// its chunks to Dragonboat, which writes and syncs files.
+// incoming is a snapshot that is being received. Its own goroutine passes the chunks to Dragonboat,
+// which writes and syncs files.
 type incoming struct {
 	key     incomingKey
 	head    *chunk // the first one, without its data
@@ -26,11 +26,11 @@ type incoming struct {
 	chunks  chan *chunk
 	gone    chan struct{} // closed when it ends before its last chunk
 	done    chan struct{} // closed when the goroutine has ended
-	next    uint64        // chunk that is due; guarded by streams.mu
+	next    uint64        // next expected chunk; guarded by streams.mu
 	ended   bool          // gone is closed; guarded by streams.mu
 }
 
-// receiveChunk takes a chunk frame from a peer. An error is a violation.
+// receiveChunk handles a chunk frame from a peer. An error is a protocol violation.
 func (h *Host) receiveChunk(peer string, body []byte) error {
 	c, err := decodeChunk(body)
 	if err != nil {
@@ -44,7 +44,7 @@ func (h *Host) receiveChunk(peer string, body []byte) error {
 	s := h.shard(c.shard)
 	if s == nil || s.replicaID != c.to || s.damaged.Load() {
 		h.streams.refuse(key)
-		return nil // not here, or not any more
+		return nil // the replica is not available on this node
 	}
 	if !s.from(c.from, peer) {
 		return fmt.Errorf("from %s: %w: replica %d of shard %d is on node %s", peer, ErrViolation, c.from, c.shard, s.home(c.from))
@@ -65,10 +65,10 @@ func (h *Host) receiveChunk(peer string, body []byte) error {
 	return nil
 }
 
-// unfit tells why a snapshot is not taken now.
+// unfit returns why a snapshot must be rejected now, or "".
 func (h *Host) unfit(s *shard, c *chunk) string {
 	if leader, _ := s.view(); leader.LeaderID != 0 && leader.LeaderID != c.from {
-		return "the sender is no longer the leader" // Raft would believe that it does
+		return "the sender is no longer the leader" // Raft would take the sender for the leader
 	}
 	if h.opts.DiskFull() {
 		return "the disk is full or nearly full"
@@ -76,7 +76,7 @@ func (h *Host) unfit(s *shard, c *chunk) string {
 	return ""
 }
 
-// checkMembers refuses a membership over which Dragonboat would panic.
+// checkMembers rejects a membership that would make Dragonboat panic.
 func (s *shard) checkMembers(c *chunk) error {
 	if _, non := c.members.NonVotings[c.to]; non && !s.nonVoting {
 		return fmt.Errorf("%w: snapshot lists voter %d of shard %d as non-voting", ErrViolation, c.to, c.shard)
@@ -92,7 +92,7 @@ func (s *shard) checkMembers(c *chunk) error {
 	return nil
 }
 
-// accept begins to receive a stream. Another one for the same shard ends.
+// accept starts receiving a stream and ends any other stream for the same shard.
 func (s *streams) accept(h *Host, key incomingKey, c *chunk) {
 	head := *c
 	head.data = nil
@@ -110,7 +110,7 @@ func (s *streams) accept(h *Host, key incomingKey, c *chunk) {
 	var before []*incoming
 	for k, other := range s.in {
 		if k == key {
-			return // the frame came twice
+			return // duplicate frame
 		}
 		if other.head.shard == c.shard {
 			other.end()
@@ -122,8 +122,8 @@ func (s *streams) accept(h *Host, key incomingKey, c *chunk) {
 	go s.receive(h, in, before)
 }
 
-// add hands a chunk to its stream. The sender keeps order and window; a stream
-// of which something is missing ends.
+// add passes a chunk to its stream. The sender must respect order and window; a gap ends the
+// stream.
 func (s *streams) add(key incomingKey, c *chunk) {
 	s.mu.Lock()
 	in := s.in[key]
@@ -132,7 +132,7 @@ func (s *streams) add(key incomingKey, c *chunk) {
 		s.mu.Unlock()
 		s.refuse(key)
 		return
-	case c.id < in.next: // came twice
+	case c.id < in.next: // duplicate
 	case c.id > in.next, c.index != in.head.index, c.term != in.head.term, c.from != in.head.from,
 		c.to != in.head.to, c.shard != in.head.shard, len(in.chunks) == cap(in.chunks):
 		in.end()
@@ -152,7 +152,7 @@ func (s *streams) drop(key incomingKey) {
 	}
 }
 
-// end has the goroutine give up. streams.mu is held.
+// end makes the receiving goroutine abort. The caller holds streams.mu.
 func (in *incoming) end() {
 	if !in.ended {
 		in.ended = true
@@ -160,17 +160,16 @@ func (in *incoming) end() {
 	}
 }
 
-// refuse tells a sender that its stream is pointless. If that is lost, the
-// next chunk asks again.
+// refuse notifies a sender that its stream was rejected. If the notice is lost, the next chunk
+// triggers another.
 func (s *streams) refuse(key incomingKey) {
 	s.wire.Post(key.peer, answer{stream: key.stream, refused: true}.frame(s.deployment))
 }
 
-// errGone ends a stream that was abandoned, overtaken, or is not whole.
+// errGone ends a stream that was abandoned, superseded or is incomplete.
 var errGone = errors.New("the sender aborted the snapshot, or a chunk was lost")
 
-// receive hands a stream's chunks to Dragonboat, after those before it have
-// ended.
+// receive waits for the superseded streams to end, then passes the stream's chunks to Dragonboat.
 func (s *streams) receive(h *Host, in *incoming, before []*incoming) {
 	defer s.wg.Done()
 	defer close(in.done)
@@ -197,7 +196,7 @@ func (s *streams) receive(h *Host, in *incoming, before []*incoming) {
 	log.Info().Int64("bytes", in.bytes.Load()).Dur("took", time.Since(in.started)).Msg("snapshot received; it is durable and will be installed")
 }
 
-// takeAll takes chunks up to the last one and returns how many Dragonboat has.
+// takeAll receives chunks up to the last one and returns how many Dragonboat accepted.
 func (s *streams) takeAll(h *Host, in *incoming) (taken uint64, err error) {
 	t := time.NewTimer(2 * snapshotStallTimeout)
 	defer t.Stop()
@@ -227,8 +226,8 @@ func (s *streams) takeAll(h *Host, in *incoming) (taken uint64, err error) {
 	}
 }
 
-// answer tells the sender how many chunks were taken, and after the first one
-// what it may leave out.
+// answer acknowledges the accepted chunks. The first acknowledgment also lists what the sender may
+// omit.
 func (s *streams) answer(h *Host, in *incoming, c *chunk, taken uint64) {
 	a := answer{stream: in.key.stream, taken: taken}
 	if c.first() {
@@ -239,13 +238,13 @@ func (s *streams) answer(h *Host, in *incoming, c *chunk, taken uint64) {
 		s.wire.Post(in.key.peer, f) // answers are cumulative
 		return
 	}
-	// The sender waits for these. If the last one is lost it learns it from Raft.
+	// The sender waits for the first and last answer. If the last is lost, Raft informs it.
 	ctx, cancel := context.WithTimeout(s.ctx, snapshotStallTimeout/6)
 	defer cancel()
 	_ = s.post(ctx, in.key.peer, f)
 }
 
-// held returns what the local replica of a shard need not be sent.
+// held describes the data that the local replica of a shard already has.
 func (h *Host) held(shardID uint64) []byte {
 	if s := h.shard(shardID); s != nil {
 		if machine := s.machine.Load(); machine != nil {
@@ -255,11 +254,11 @@ func (h *Host) held(shardID uint64) []byte {
 	return nil
 }
 
-// errNotTaken tells that Dragonboat refused a chunk; its log says why.
+// errNotTaken means that Dragonboat rejected a chunk; it logs the reason.
 var errNotTaken = errors.New("raft: snapshot chunk was rejected")
 
-// takeChunk hands a chunk to Dragonboat. A disk that cannot take it makes
-// Dragonboat panic; what was written then is never used.
+// takeChunk passes a chunk to Dragonboat and recovers from its panic on a disk error. The partially
+// written data is never used.
 func (t *transport) takeChunk(c *chunk) (err error) {
 	h := t.chunks.Load()
 	if h == nil {
@@ -277,13 +276,13 @@ func (t *transport) takeChunk(c *chunk) (err error) {
 	return nil
 }
 
-// forgetChunks has Dragonboat remove what it has of a stream, by a last chunk
-// that cannot be the end of one. The chunk that was refused may count or not.
+// forgetChunks makes Dragonboat discard a partial stream by sending it an invalid last chunk. A
+// rejected chunk may or may not have been counted, so both chunk IDs are tried.
 func (t *transport) forgetChunks(head *chunk, taken uint64) {
 	for id := taken; id <= taken+1; id++ {
 		c := *head
 		c.id, c.flags = id, chunkLast
 		c.data = make([]byte, 16) // where the end of a file is marked
-		_ = t.takeChunk(&c)       // refused: that is its purpose
+		_ = t.takeChunk(&c)       // meant to be rejected
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// Reasons why a stream comes to nothing.
+// Reasons why a stream fails.
 var (
 	errTooMany      = errors.New("too many snapshots are being sent")
 	errUnreachable  = errors.New("the receiver does not respond")
@@ -27,14 +27,14 @@ type snapshotConnection struct {
 	ctx    context.Context //nolint:containedctx // Dragonboat's, ends with its transport
 	peer   string
 	logger zerolog.Logger
-	filled func(shardID, replicaID uint64) // tells that a snapshot was sent
+	filled func(shardID, replicaID uint64) // called after a snapshot was sent
 	out    *outgoing
 }
 
 var _ raftio.ISnapshotConnection = (*snapshotConnection)(nil)
 
-// GetSnapshotConnection returns a handle on the peer; whether it can be
-// reached shows with the first chunk.
+// GetSnapshotConnection returns a handle for the peer. The first chunk reveals whether the peer is
+// reachable.
 func (t *transport) GetSnapshotConnection(ctx context.Context, target string) (raftio.ISnapshotConnection, error) {
 	if t.wire == nil || !validName(target) {
 		return nil, fmt.Errorf("raft: no link to %q", target)
@@ -42,10 +42,9 @@ func (t *transport) GetSnapshotConnection(ctx context.Context, target string) (r
 	return &snapshotConnection{s: t.streams, ctx: ctx, peer: target, logger: t.logger, filled: t.filled}, nil
 }
 
-// SendChunk sends a chunk as soon as pace and window allow it, and returns
-// behind the last one when the receiver has made all of them durable. Once the
-// stream has come to nothing it swallows what still comes. An error means that
-// the transport ends, or a bug.
+// SendChunk sends a chunk when the rate limit and window allow it. For the last chunk, it waits
+// until the receiver has made all chunks durable. After the stream has failed, it discards further
+// chunks. An error means that the transport is closing, or a bug.
 func (c *snapshotConnection) SendChunk(p pb.Chunk) error {
 	if p.ChunkId == 0 {
 		if err := c.claim(&p); err != nil {
@@ -91,7 +90,7 @@ func (c *snapshotConnection) claim(p *pb.Chunk) error {
 func (c *snapshotConnection) deliver(p *pb.Chunk, last bool) error {
 	o := c.out
 	if last && !o.whole.Load() {
-		return io.ErrUnexpectedEOF // its writer said why, or does so now
+		return io.ErrUnexpectedEOF // the writer reports the cause
 	}
 	out, err := chunkOf(p, o.id)
 	if err != nil {
@@ -116,14 +115,13 @@ func (c *snapshotConnection) deliver(p *pb.Chunk, last bool) error {
 	return nil
 }
 
-// finish ends the stream on this side and, if it has come to nothing, on the
-// other.
+// finish ends the stream locally and, if it failed, notifies the receiver.
 func (c *snapshotConnection) finish() error {
 	o := c.out
 	c.out = nil
 	err := o.failure()
 	if err == nil {
-		c.filled(o.to.shardID, o.to.replicaID) // before the stream is forgotten: the log is held without a gap
+		c.filled(o.to.shardID, o.to.replicaID) // before the stream is removed, so that the log is retained without a gap
 	}
 	pause := c.s.end(o)
 	took := time.Since(o.started)
@@ -144,7 +142,7 @@ func (c *snapshotConnection) finish() error {
 	return sleep(c.ctx, pause)
 }
 
-// abandon tells the receiver to forget what it has got, if that can be told.
+// abandon asks the receiver to discard the stream, on a best-effort basis.
 func (c *snapshotConnection) abandon(o *outgoing) {
 	f := chunk{
 		stream: o.id, shard: o.to.shardID, to: o.to.replicaID, from: o.from, flags: chunkAbandon,
@@ -152,7 +150,7 @@ func (c *snapshotConnection) abandon(o *outgoing) {
 	c.s.wire.Post(c.peer, f.frame(c.s.deployment))
 }
 
-// Close ends a stream that Dragonboat gives up.
+// Close ends a stream that Dragonboat has aborted.
 func (c *snapshotConnection) Close() {
 	if c.out != nil {
 		c.out.fail(context.Canceled)
@@ -166,10 +164,10 @@ func (c *snapshotConnection) Close() {
 type streamWriter struct {
 	w   io.Writer
 	out *outgoing
-	err error // of w: Dragonboat's, and to be returned to it
+	err error // Dragonboat's error from w, which must be returned to it
 }
 
-// Write implements io.Writer. It fails once the stream has come to nothing.
+// Write implements io.Writer. It returns an error once the stream has failed.
 func (w *streamWriter) Write(b []byte) (int, error) {
 	if err := w.out.failure(); err != nil {
 		return 0, err

@@ -13,18 +13,17 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// transport presents a [Wire] to Dragonboat. It owns no connection, retries
-// nothing and never blocks: messages become frames, frames are posted or lost,
-// and Raft repeats what matters. Without a wire the node is alone and every
-// target is refused.
+// transport adapts a [Wire] for Dragonboat. It owns no connection, never retries and never blocks:
+// messages become frames, which are posted or dropped, and Raft retransmits as needed. Without a
+// wire, the node has no peers and every target is rejected.
 type transport struct {
 	wire       Wire
 	deployment uint64
 	forwarded  func(shardID uint64) bool
-	outgoing   func(m *pb.Message) bool // tells if a message is sent, and may add to it
+	outgoing   func(m *pb.Message) bool // reports whether to send a message, and may amend it
 	streams    *streams
-	filled     func(shardID, replicaID uint64) // a snapshot was sent
-	stopped    func()                          // no replica runs any more
+	filled     func(shardID, replicaID uint64) // called after a snapshot was sent
+	stopped    func()                          // called when all replicas have stopped
 	logger     zerolog.Logger
 	handler    atomic.Pointer[raftio.MessageHandler]
 	chunks     atomic.Pointer[raftio.ChunkHandler]
@@ -67,16 +66,15 @@ func (t *transport) Close() error {
 	return nil
 }
 
-// shut waits for deliveries in progress and lets no more through. Dragonboat does
-// not bear messages while it closes.
+// shut waits for deliveries in progress and blocks further ones. Dragonboat must not receive
+// messages while it closes.
 func (t *transport) shut() {
 	t.closing.Lock()
 	t.closed = true
 	t.closing.Unlock()
 }
 
-// GetConnection returns a handle on the peer; whether it can be reached shows
-// only in Post.
+// GetConnection returns a handle for the peer. Only Post reveals whether the peer is reachable.
 func (t *transport) GetConnection(_ context.Context, target string) (raftio.IConnection, error) {
 	if t.wire == nil {
 		return nil, fmt.Errorf("raft: no link to %s: this node has no peers", target)
@@ -87,8 +85,8 @@ func (t *transport) GetConnection(_ context.Context, target string) (raftio.ICon
 	return t.connection(target), nil
 }
 
-// connection returns one of several to the peer: Dragonboat spreads the shards over
-// them. Heartbeats go together all the same.
+// connection returns a new connection to the peer. Dragonboat spreads shards over several
+// connections, which share one heartbeat batcher.
 func (t *transport) connection(peer string) *connection {
 	c := &connection{t: t, peer: peer}
 	beats, ok := t.beats.Load(peer)
@@ -111,9 +109,8 @@ func (c *connection) Close() {}
 
 func (c *connection) post(f Frame) bool { return c.t.wire.Post(c.peer, f) }
 
-// SendMessageBatch turns messages into frames and posts them. Nothing of the
-// batch but the commands is referred to afterwards. It never fails: an error
-// would make Dragonboat close the connection and pause, which helps nobody.
+// SendMessageBatch encodes messages into frames and posts them. It retains only the batch's
+// commands. It never fails, because an error would make Dragonboat close the connection and pause.
 func (c *connection) SendMessageBatch(batch pb.MessageBatch) error {
 	urgent := frameEncoder{deployment: c.t.deployment, lane: LaneUrgent}
 	log := frameEncoder{deployment: c.t.deployment, lane: LaneLog}
@@ -127,8 +124,8 @@ func (c *connection) SendMessageBatch(batch pb.MessageBatch) error {
 		case isPlainHeartbeat(&m):
 			c.beats.add(&m)
 		case m.Type == pb.Replicate || m.Type == pb.Propose:
-			// Behind a refused frame the log lane would only deliver what
-			// the follower must reject.
+			// After a rejected frame, the log lane would only deliver entries that the follower
+			// must reject.
 			open = open && log.add(&m, c.post)
 		default:
 			urgent.add(&m, c.post)
@@ -141,7 +138,7 @@ func (c *connection) SendMessageBatch(batch pb.MessageBatch) error {
 	return nil
 }
 
-// send sends a message beside Dragonboat, which has sent the like only once.
+// send sends a message directly, for messages that Dragonboat does not retransmit.
 func (t *transport) send(peer string, m pb.Message) {
 	t.connection(peer).SendMessageBatch(pb.MessageBatch{Requests: []pb.Message{m}}) //nolint:errcheck // it never fails
 }
@@ -156,8 +153,8 @@ func (t *transport) sends(m *pb.Message) bool {
 	return (m.Type != pb.Propose || t.forwarded(m.ShardID)) && t.outgoing(m)
 }
 
-// deliver hands messages to Dragonboat as sent by the node source, which is
-// empty for the node itself. It returns false once the host closes.
+// deliver passes messages from the node source to Dragonboat; source is empty for this node. It
+// returns false once the host is closing.
 func (t *transport) deliver(source string, ms ...pb.Message) bool {
 	t.closing.RLock()
 	defer t.closing.RUnlock()

@@ -15,31 +15,31 @@ import (
 type actor struct {
 	d     *Discovery
 	self  gossip.Node
-	nodes map[string]*node // all but this one
-	// company is the cluster of those we saw last, while we have none of our own.
+	nodes map[string]*node // all nodes except this one
+	// company is the cluster of the peers seen last, while this node has no cluster.
 	company string
 	floor   uint64 // events up to here were in Members when this instance started
 	began   time.Time
 
 	join    *runtime.Timer
 	save    *runtime.Timer
-	relaxed bool // the join timer runs at the pace of refreshing
+	relaxed bool // the join timer runs at the slow refresh interval
 	recheck bool // a peer was rejected since the last join began
-	tries   int  // joins in a row that did not help
+	tries   int  // consecutive unsuccessful joins
 	dirty   bool // the view is not published yet
 	logged  map[string]time.Time
 }
 
-// node is a member and what orders news of it.
+// node is a member and the sequence number of its latest event.
 type node struct {
 	Entry
 	seq     uint64
-	foreign bool // hidden: it turned out to be of another cluster
+	foreign bool // hidden, because it belongs to another cluster
 }
 
 // Started implements runtime.Starter.
 func (a *actor) Started(ctx *runtime.Context) {
-	a.d.ref.Store(ctx.Self()) // before Members: what is reported from now on arrives
+	a.d.ref.Store(ctx.Self()) // before Members, so that no later event is missed
 	a.join, a.save = ctx.NewTimer(joinDue{}), ctx.NewTimer(saveDue{})
 	a.self = a.d.gossip.Self()
 	a.began = ctx.Now()
@@ -50,7 +50,7 @@ func (a *actor) Started(ctx *runtime.Context) {
 		if e.Self {
 			continue
 		}
-		if e.State == Alive { // unless it is among the members
+		if e.State == Alive { // reset below if it is still a member
 			e.State, e.LastSeen = Gone, ctx.Now()
 		}
 		a.company = cmp.Or(a.company, e.ClusterID)
@@ -145,7 +145,7 @@ func (a *actor) gone(ctx *runtime.Context, m *NodeGone) {
 	switch {
 	case m.Seq <= a.floor:
 		return
-	case !known: // the news of its being there is still on the way
+	case !known: // its NodeSeen event has not arrived yet
 		n = &node{}
 		a.nodes[m.Member.Name] = n
 	case m.Seq <= n.seq:
@@ -182,7 +182,7 @@ func (a *actor) setIdentity(m *setIdentity) {
 	a.tell()
 }
 
-// tell lets gossip spread the new facts.
+// tell gossips this node's updated attributes.
 func (a *actor) tell() {
 	if err := a.d.gossip.Update(a.self); err != nil {
 		a.d.log.Error().Err(err).Msg("gossiping this node's updated attributes failed")
@@ -197,7 +197,7 @@ func (a *actor) forget(name string) {
 	}
 }
 
-// changed notes that view and file are out of date.
+// changed marks the view and the peers file as out of date.
 func (a *actor) changed() {
 	a.dirty = true
 	if a.d.opts.Path != "" && !a.save.Armed() {
@@ -205,8 +205,8 @@ func (a *actor) changed() {
 	}
 }
 
-// cluster is the cluster whose nodes the view shows: ours, or before we have
-// one, that of the nodes that are there, or while none is, that of the last ones.
+// cluster returns the cluster whose nodes the view shows. That is this node's cluster or, until it
+// has one, that of the live peers, or else that of the peers seen last.
 func (a *actor) cluster() string {
 	if a.self.ClusterID != "" {
 		return a.self.ClusterID
@@ -248,9 +248,8 @@ func (a *actor) makeView(now time.Time) *View {
 	return v
 }
 
-// prune forgets who has been gone for too long. Only time in which this node would
-// have seen it counts: it may have been off itself, and of a node that was there the
-// last news can be old.
+// prune removes nodes that have been gone for longer than ForgetAfter. It first waits that long
+// after startup, because this node may have been down itself and its LastSeen times may be old.
 func (a *actor) prune(now time.Time) {
 	if now.Sub(a.began) <= a.d.opts.ForgetAfter {
 		return
@@ -263,7 +262,7 @@ func (a *actor) prune(now time.Time) {
 	}
 }
 
-// bound keeps the memory bounded, whatever names come by.
+// bound evicts the longest-gone nodes while there are more than PeersMax.
 func (a *actor) bound() {
 	for len(a.nodes) > a.d.opts.PeersMax {
 		oldest := ""
@@ -281,7 +280,7 @@ func (a *actor) bound() {
 }
 
 func (a *actor) startSave(ctx *runtime.Context) {
-	a.Drained(ctx) // news of this batch took the timer for armed: they go along
+	a.Drained(ctx) // include this batch's changes, which found the timer already armed
 	if !a.d.saving.CompareAndSwap(false, true) {
 		a.save.Reset(a.d.opts.SaveDelay)
 		return

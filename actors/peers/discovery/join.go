@@ -9,7 +9,7 @@ import (
 	"chronik/cluster/gossip"
 )
 
-// missing returns how many nodes are known and not there, and did not say goodbye.
+// missing returns the number of known nodes that are unreachable and did not leave gracefully.
 func (a *actor) missing() int {
 	n := 0
 	for _, e := range a.shown() {
@@ -20,7 +20,7 @@ func (a *actor) missing() int {
 	return n
 }
 
-// alone tells that nobody else is there.
+// alone reports whether no peer is alive.
 func (a *actor) alone() bool {
 	for _, n := range a.nodes {
 		if n.State == Alive {
@@ -30,7 +30,7 @@ func (a *actor) alone() bool {
 	return true
 }
 
-// targets returns whom to join: all seeds, and missing nodes in random order.
+// targets returns the addresses to join: seeds, then missing nodes, each in random order.
 func (a *actor) targets(ctx *runtime.Context) []string {
 	out := make([]string, 0, joinTargets)
 	listed := make(map[string]bool)
@@ -67,7 +67,7 @@ func (a *actor) startJoin(ctx *runtime.Context) {
 		return
 	}
 	if !a.d.joining.CompareAndSwap(false, true) {
-		a.join.Reset(a.d.opts.BackoffMin) // of the instance before this one
+		a.join.Reset(a.d.opts.BackoffMin) // a previous instance's join is still running
 		return
 	}
 	d := a.d
@@ -114,7 +114,7 @@ func (a *actor) joined(ctx *runtime.Context, m *joinDone) {
 		a.complain(ctx.Steady(), "", m.err)
 	}
 	a.d.foreign.Store(&foreign)
-	a.d.joinEnded() // after end: who waits for this sees the fatal error
+	a.d.joinEnded() // after end, so that waiters see the fatal error
 	if m.reached > 0 && !a.alone() && !errors.Is(m.err, gossip.ErrUnconfirmed) {
 		a.tries = 0
 	} else {
@@ -123,7 +123,7 @@ func (a *actor) joined(ctx *runtime.Context, m *joinDone) {
 	a.armJoin(ctx)
 }
 
-// complain logs about an address once in a while.
+// complain logs a failed join, rate-limited per address.
 func (a *actor) complain(now time.Time, addr string, err error) {
 	if at, ok := a.logged[addr]; ok && now.Sub(at) < logEvery {
 		return

@@ -11,7 +11,7 @@ import (
 	"chronik/cluster/raft"
 )
 
-// Direction is a direction as this node sees it.
+// Direction is the direction of traffic, seen from this node.
 type Direction uint8
 
 // The directions.
@@ -20,19 +20,18 @@ const (
 	Out
 )
 
-// Fault is what happens to the frames of one lane in one direction. Drop,
-// Duplicate and Reorder are chances per frame. Calls and their answers are
-// never duplicated or reordered, as a connection would not do that either;
-// frames of Raft and pings may be.
+// Fault describes the faults for one lane in one direction. Drop, Duplicate and Reorder are
+// probabilities per frame. Calls and their replies are never duplicated or reordered, because a
+// real connection would not do that; Raft frames and pings may be.
 type Fault struct {
 	Drop, Duplicate, Reorder float64
 	Delay                    time.Duration
-	// Cut loses everything, and no connection can be made in that direction.
+	// Cut drops all frames and prevents new connections in that direction.
 	Cut bool
 }
 
-// Faults inject faults into the links of a node, for chaos tests. Unused they
-// cost one atomic load per frame. Safe for any goroutine.
+// Faults injects faults into a node's links, for chaos tests. Without rules it costs one atomic
+// load per frame. It is goroutine-safe.
 type Faults struct {
 	armed atomic.Bool
 
@@ -44,8 +43,7 @@ type Faults struct {
 	hits  map[hitKey]uint64
 }
 
-// AllPeers stands for every peer that has no rule of its own, also for those that
-// are met later.
+// AllPeers matches every peer without its own rule, including peers that connect later.
 const AllPeers = "*"
 
 // hitKey is what Struck counts by.
@@ -60,16 +58,16 @@ type faultKey struct {
 	dir  Direction
 }
 
-// faultFlow is what is held back of one lane and direction.
+// faultFlow holds the withheld frames of one lane and direction.
 type faultFlow struct {
 	delayed []func()
 	held    func() // waits for the next frame to overtake it
 }
 
-// reorderHold is how long a frame waits to be overtaken at most.
+// reorderHold is the longest time that a frame waits to be overtaken.
 const reorderHold = 50 * time.Millisecond
 
-// NewFaults returns faults that are unused. The seed decides the chances.
+// NewFaults returns a Faults without rules. The seed determines the random choices.
 func NewFaults(seed uint64) *Faults {
 	return &Faults{
 		rng:   rand.New(rand.NewPCG(seed, 5)),
@@ -80,15 +78,14 @@ func NewFaults(seed uint64) *Faults {
 	}
 }
 
-// Reseed restarts the chances.
+// Reseed resets the random generator.
 func (f *Faults) Reseed(seed uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.rng = rand.New(rand.NewPCG(seed, 5))
 }
 
-// Set puts a rule in force for a peer's lane and direction; the zero Fault
-// ends it.
+// Set installs a rule for a peer's lane and direction. The zero Fault removes it.
 func (f *Faults) Set(peer string, lane raft.Lane, dir Direction, fault Fault) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -108,13 +105,13 @@ func (f *Faults) SetLanes(peer string, dir Direction, fault Fault) {
 	}
 }
 
-// Isolate cuts a peer off in the given directions and heals the others.
+// Isolate cuts the given directions to a peer and removes the rules for its other directions.
 func (f *Faults) Isolate(peer string, in, out bool) {
 	f.SetLanes(peer, In, Fault{Cut: in})
 	f.SetLanes(peer, Out, Fault{Cut: out})
 }
 
-// Clear ends all rules. What is delayed still arrives.
+// Clear removes all rules. Frames that are already delayed still arrive.
 func (f *Faults) Clear() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -122,15 +119,15 @@ func (f *Faults) Clear() {
 	f.armed.Store(len(f.flows) > 0)
 }
 
-// Injected returns how often each fault has struck.
+// Injected returns how often each fault has triggered.
 func (f *Faults) Injected() map[string]uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return maps.Clone(f.count)
 }
 
-// Struck returns how often rules for a peer (AllPeers for those for all) did
-// something: "cut", "drop", "delay", "reorder" or "duplicate".
+// Struck returns how often the rules for a peer, or for AllPeers, triggered one fault: "cut",
+// "drop", "delay", "reorder" or "duplicate".
 func (f *Faults) Struck(peer, what string) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -168,8 +165,8 @@ func (f *Faults) cut(peer string, lane raft.Lane, dir Direction) bool {
 	return rule.Cut
 }
 
-// holds decides about a frame. True means that it was taken, to be lost or
-// delivered later; else the caller goes on with it.
+// holds applies the rules to a frame. It returns true if it took the frame, to drop or deliver it
+// itself. Otherwise the caller delivers it.
 func (f *Faults) holds(k faultKey, it item, n *Network, deliver func(item)) bool {
 	f.mu.Lock()
 	rule, set := f.rule(k)

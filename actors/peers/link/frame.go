@@ -50,7 +50,7 @@ func (k kind) String() string {
 const (
 	statusOK     = iota
 	statusFailed // OnCall returned an error
-	statusBusy   // not carried out
+	statusBusy   // the call was not executed
 )
 
 const (
@@ -64,12 +64,12 @@ var errFrame = errors.New("link: protocol violation")
 // item is a frame in an outbox.
 type item struct {
 	kind kind
-	bufs [][]byte // the frame as it goes out
+	bufs [][]byte // the encoded frame
 	size int64
 	call *call // of kindCall
 }
 
-// weight returns what the frame takes of its window.
+// weight returns the bytes that the frame counts against its window.
 func (it *item) weight() int64 {
 	if it.kind == kindPing || it.kind == kindPong {
 		return 0
@@ -145,7 +145,7 @@ func decodeReply(body []byte) (replyBody, error) {
 	return out, nil
 }
 
-// pingClock returns the time in a ping or pong, and what is behind it.
+// pingClock splits a ping or pong into its timestamp and payload.
 func pingClock(body []byte) (clock, payload []byte, err error) {
 	c := cutter{rest: body}
 	clock = c.bytes(8)

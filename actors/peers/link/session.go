@@ -13,10 +13,10 @@ import (
 	"chronik/cluster/raft"
 )
 
-// dialer is the port to the network below the links.
+// dialer abstracts the network below the links.
 type dialer interface {
-	// dial opens a connection, with handshakes, and calls done exactly once
-	// from another turn or goroutine. cancel makes that soon.
+	// dial opens a connection, performs the handshakes, and calls done exactly once from another
+	// turn or goroutine. cancel aborts the attempt.
 	dial(req dialRequest, done func(c conn, a answer, err error)) (cancel func())
 }
 
@@ -25,23 +25,23 @@ type dialRequest struct {
 	hello hello
 }
 
-// conn is an open connection behind its handshake.
+// conn is an open connection after its handshake.
 type conn interface {
-	// start begins to move frames between the connection and its end.
+	// start starts moving frames between the connection and e.
 	start(e end)
-	// notify tells that the end's outbox has something to take, or is closed.
+	// notify signals that the outbox has frames or was closed.
 	notify()
-	// close ends the connection. It may be called again and does not wait.
+	// close closes the connection. It is idempotent and does not wait.
 	close()
 }
 
-// end is what a connection belongs to: an [outgoing] or an [inbound].
+// end is the owner of a connection: an [outgoing] or an [inbound].
 type end interface {
 	box() *outbox
 	// received handles a frame, whose body it owns. An error is a violation
 	// of the protocol and closes the connection.
 	received(k kind, body []byte) error
-	// closed is told why the connection ended. Only the first call counts.
+	// closed reports why the connection ended. Only the first call has an effect.
 	closed(err error)
 }
 
@@ -66,7 +66,7 @@ type outgoing struct {
 	out       *outbox
 	calls     callTable
 	heard     atomic.Int64  // Network.now of the last answer, ns
-	pinged    time.Duration // Network.now of the last ping; the link's alone
+	pinged    time.Duration // Network.now of the last ping; used only by the link actor
 	ended     atomic.Bool
 }
 
@@ -82,12 +82,12 @@ func newOutgoing(p *peer, ref *runtime.Ref, h hello, a answer, c conn) *outgoing
 
 func (s *outgoing) box() *outbox { return s.out }
 
-// send queues a frame, past the chaos seam. False means dropped.
+// send queues a frame, subject to fault injection. It returns false if the frame was dropped.
 func (s *outgoing) send(it item) bool {
 	if f := s.p.n.opts.Faults; f.unused() {
 		return s.push(it)
 	} else if f.holds(faultKey{s.p.name, s.lane, Out}, it, s.p.n, func(it item) { s.push(it) }) {
-		return true // in the hands of chaos
+		return true // taken by fault injection
 	}
 	return s.push(it)
 }
@@ -162,8 +162,8 @@ func (s *outgoing) answered(c *call, r replyBody) {
 	}
 }
 
-// ping asks for an answer. On a bulk lane few are enough: they may wait long, and
-// each costs both nodes some wake-ups.
+// ping sends a ping. Bulk lanes are pinged less often, because pings may queue there for long and
+// each causes wake-ups on both nodes.
 func (s *outgoing) ping(now time.Duration) {
 	if s.lane == raft.LaneUrgent {
 		payload := s.p.n.opts.Heartbeat()
@@ -197,7 +197,7 @@ type inbound struct {
 	n         *Network
 	peer      string
 	hello     hello
-	alone     bool // this node had no cluster when it came
+	alone     bool // this node had no cluster when the peer connected
 	clustered bool
 	conn      conn
 	out       *outbox
@@ -247,7 +247,7 @@ func (b *inbound) handle(k kind, body []byte) error {
 			return err
 		}
 		if b.alone && b.n.opts.Self.ClusterID() != "" {
-			return errReclassed // the peer dials again and is told the cluster
+			return errReclassed // the peer redials and learns the cluster ID
 		}
 		b.push(newItem(kindPong, clock))
 		if b.clustered && b.hello.lane == raft.LaneUrgent {
@@ -266,7 +266,7 @@ func (b *inbound) handle(k kind, body []byte) error {
 	}
 }
 
-// call starts the work on a call, or says that it is not done.
+// call starts a call, or replies that it was not executed.
 func (b *inbound) call(c callBody) {
 	switch {
 	case !b.clustered && !b.n.opts.Unclustered(c.method):
@@ -306,7 +306,7 @@ func (b *inbound) work(c callBody) {
 	}
 }
 
-// ask calls OnCall. A panic there is a bug, and costs the caller an answer.
+// ask calls OnCall. A panic there is a bug; it is logged and returned as an internal error.
 func (b *inbound) ask(ctx context.Context, c callBody) (res []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -318,7 +318,7 @@ func (b *inbound) ask(ctx context.Context, c callBody) (res []byte, err error) {
 	return b.n.opts.OnCall(ctx, b.peer, c.method, c.req)
 }
 
-// push sends an answer, past the chaos seam.
+// push sends a response, subject to fault injection.
 func (b *inbound) push(it item) pushed {
 	f := b.n.opts.Faults
 	if !f.unused() && f.holds(faultKey{b.peer, b.hello.lane, Out}, it, b.n, func(it item) { b.out.push(it) }) {
@@ -333,7 +333,7 @@ func (b *inbound) closed(err error) {
 	if !b.ended.CompareAndSwap(false, true) {
 		return
 	}
-	b.out.close() // first: what a cancelled call returns is no answer
+	b.out.close() // first, so that a canceled call's result is not sent as a response
 	b.cancel(err)
 	b.n.left(b, err)
 }

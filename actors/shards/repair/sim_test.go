@@ -70,7 +70,7 @@ func newWorld(seed uint64) *world {
 		return repair.New(repair.Options{
 			Damaged: func() []repair.Target { return w.list(w.damaged) },
 			Publish: func(d []repair.Target) { w.published = d },
-			Repair:    w.mend, Run: w.run("mend"), Metrics: simMetrics,
+			Repair:  w.mend, Run: w.run("mend"), Metrics: simMetrics,
 		})
 	})
 	w.spawn("scrubber", func() runtime.Actor {

@@ -178,7 +178,7 @@ func (c *Config) Validate() error {
 	case c.Duration == 0 && c.Records == 0:
 		return wrongf("either --duration or --records is needed")
 	case c.Records < 0 || (c.Records > 0 && c.Records < samplesMin):
-		return wrongf("--records %d is too few for percentiles, at least %d are needed", c.Records, samplesMin)
+		return wrongf("--records %d is too few for percentiles; at least %d are needed", c.Records, samplesMin)
 	case c.Rate < 0 || c.Rate != c.Rate || c.Rate > 1e8:
 		return wrongf("--rate must be between 0, which is a closed loop, and 100,000,000 records per second")
 	case c.Concurrency < 1 || c.Concurrency > concurrencyMax:
@@ -230,15 +230,15 @@ func (c *Config) validateReaders() error {
 	case (c.Workload == Consume || c.Workload == CatchUp) && c.Preload < 1000:
 		return wrongf("--preload must be at least 1000, not %d", c.Preload)
 	case c.Workload == Consume && c.Rate > 0:
-		return wrongf("consume reads as fast as it can, --rate cannot be used with it")
+		return wrongf("consume reads as fast as it can; --rate cannot be used with it")
 	case c.Workload == Consume && c.Duration == 0:
-		return wrongf("consume needs a --duration, the number of records is that of --preload")
+		return wrongf("consume needs a --duration; --preload sets the number of records")
 	case (c.Workload == CatchUp || c.Workload == Failover) && (c.Rate == 0 || c.Duration == 0):
 		return wrongf("%s needs a --rate and a --duration", c.Workload)
 	case c.Workload == Failover && c.Fault == nil:
-		return wrongf("failover needs to break something: --server starts nodes that it can kill, --fault-command breaks others")
+		return wrongf("failover needs to break something: use --server to start nodes that it can kill, or --fault-command")
 	case c.Topic != "" && len(c.Partitions)*len(c.Sizes)*len(c.Clients) > 1:
-		return wrongf("a sweep creates its own topics, --topic cannot be used with it")
+		return wrongf("a sweep creates its own topics; --topic cannot be used with it")
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func (m *monitor) watch(ctx context.Context, r *run, abort context.CancelCauseFu
 			progress, since = done, now
 		}
 		if idle := now.Sub(since); idle >= r.cfg.Timeout {
-			abort(fmt.Errorf("nothing was acknowledged or read for %v while %d records were under way; is the server at %s alive?",
+			abort(fmt.Errorf("nothing was acknowledged or read for %v while %d records were in flight; is the server at %s alive?",
 				idle.Round(time.Second), r.outcomes.sent.Load()-r.outcomes.acked.Load(), r.server.Bootstrap))
 			return
 		}

@@ -79,7 +79,7 @@ func Run(ctx context.Context, cfg Config) (*report.Report, error) {
 func (c *Config) notes(r *report.Report) []string {
 	var notes []string
 	if c.Rate == 0 && c.Workload != Consume {
-		notes = append(notes, "closed loop: latency is that of a server kept as busy as --concurrency makes it; use --rate for the latency at a given load")
+		notes = append(notes, "closed loop: latency includes the queueing that --concurrency causes; use --rate to measure latency at a fixed load")
 	}
 	if r.Machine.SharedWithServer {
 		notes = append(notes, "server and client share this machine's cores")
@@ -252,7 +252,7 @@ func (r *run) explain(ctx, parent context.Context, err error) error {
 func clockStep(wall, took time.Duration) error {
 	step := (wall - took).Abs()
 	if step > clockStepMax+took/1000 {
-		return refusef("the machine's clock stepped by %v during the run, its figures cannot be trusted", step.Round(time.Millisecond))
+		return refusef("the machine's clock stepped by %v during the run, so the results are unreliable", step.Round(time.Millisecond))
 	}
 	return nil
 }
@@ -337,7 +337,7 @@ func (r *run) close() error {
 		err = res.Err
 	}
 	if err != nil {
-		return fmt.Errorf("topic %s was left behind: %w", r.topic, err)
+		return fmt.Errorf("topic %s could not be deleted: %w", r.topic, err)
 	}
 	return nil
 }

@@ -113,7 +113,7 @@ func (r *run) producerID(ctx context.Context) (id int64, epoch int16, err error)
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if err != nil {
-		return 0, 0, fmt.Errorf("id of an idempotent producer: %w", err)
+		return 0, 0, fmt.Errorf("get a producer ID: %w", err)
 	}
 	return resp.ProducerID, resp.ProducerEpoch, nil
 }
@@ -135,7 +135,7 @@ func (r *run) ends(ctx context.Context) (map[int32]int64, error) {
 			if len(ends) == r.partitions {
 				return ends, nil
 			}
-			err = fmt.Errorf("%d of %d partitions told", len(ends), r.partitions)
+			err = fmt.Errorf("only %d of %d partitions are in the response", len(ends), r.partitions)
 		}
 		if code := (*kerr.Error)(nil); ctx.Err() != nil || (errors.As(err, &code) && !code.Retriable) {
 			return nil, fmt.Errorf("latest offsets of %s: %w", r.topic, err)

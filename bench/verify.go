@@ -28,7 +28,7 @@ type ledger struct {
 }
 
 // orMaybeRetries is added to what may not be the broker's fault.
-const orMaybeRetries = "; as the producers are not idempotent, retries of theirs may have done it"
+const orMaybeRetries = "; the producers are not idempotent, so their retries may be the cause"
 
 // ackedLane belongs to the goroutine that brings the partition's outcomes, except
 // for sent, which belongs to the client's sender.
@@ -123,7 +123,7 @@ func (p *problems) err() error {
 		{p.duplicated, "duplicated"},
 		{p.reordered, "out of order"},
 		{p.corrupt, "corrupt"},
-		{p.foreign, "of somebody else"},
+		{p.foreign, "foreign"},
 	} {
 		if c.n > 0 {
 			all = append(all, fmt.Sprintf("%d %s", c.n, c.what))
@@ -135,7 +135,7 @@ func (p *problems) err() error {
 		}
 		return nil
 	}
-	return fmt.Errorf("read-back: records are wrong: %s; the first: %w", strings.Join(all, ", "), p.first)
+	return fmt.Errorf("read-back verification failed: %s; first error: %w", strings.Join(all, ", "), p.first)
 }
 
 // verifier checks the records that one reader, or several that share the
@@ -258,7 +258,7 @@ func (v *verifier) finishLane(client int, partition int32, lane *readLane) probl
 		first = min(first, lane.next)
 	}
 	if lost > 0 {
-		found.note(&found.lost, "partition %d: record %d of client %d was acknowledged and is not there", partition, first, client)
+		found.note(&found.lost, "partition %d: record %d of client %d was acknowledged but is missing", partition, first, client)
 		found.lost = lost
 		return found
 	}

@@ -69,7 +69,7 @@ func TestVerifierCatchesPlantedFaults(t *testing.T) {
 		want  string // empty: nothing is wrong
 	}{
 		{"honest", func(p []stored) []stored { return p }, ""},
-		{"lost in the middle", func(p []stored) []stored { return slices.Delete(p, 6, 7) }, "1 lost; the first: partition 1: record 3 of client 0 was acknowledged and is not there"},
+		{"lost in the middle", func(p []stored) []stored { return slices.Delete(p, 6, 7) }, "1 lost; first error: partition 1: record 3 of client 0 was acknowledged but is missing"},
 		{"lost at the start", func(p []stored) []stored { return slices.Delete(p, 0, 2) }, "2 lost"},
 		{"lost at the end", func(p []stored) []stored { return p[:14] }, "6 lost"},
 		{"all lost", func([]stored) []stored { return nil }, "20 lost"},
@@ -100,7 +100,7 @@ func TestVerifierCatchesPlantedFaults(t *testing.T) {
 			p[5].value = p[5].value[:20]
 			return p
 		}, "1 corrupt"},
-		{"another run's", func(p []stored) []stored { return append(p, sealed(testRun+1, 0, 0, 20)) }, "1 of somebody else"},
+		{"another run's", func(p []stored) []stored { return append(p, sealed(testRun+1, 0, 0, 20)) }, "1 foreign"},
 		{"other offsets", func(p []stored) []stored {
 			p[19].offset = 30
 			return p
@@ -154,7 +154,7 @@ func TestLedgerOffsetsRise(t *testing.T) {
 // Goal: what retries of a producer that is not idempotent can do is still an
 // error, but the broker is not blamed for it alone; a loss is its own.
 func TestRetriesMayReorder(t *testing.T) {
-	const doubt = "retries of theirs may have done it"
+	const doubt = "their retries may be the cause"
 	for _, retries := range []bool{true, false} {
 		l, parts := written(t)
 		l.retries = retries

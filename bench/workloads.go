@@ -25,7 +25,7 @@ func (r *run) produce(ctx context.Context) (report.Result, error) {
 	return res, r.readBack(ctx)
 }
 
-const ofProduce = "from when the record was due to its acknowledgement"
+const ofProduce = "from a record's scheduled send time to its acknowledgement"
 
 // produced returns the result of a phase of producers, or what makes it
 // worthless.
@@ -49,7 +49,7 @@ func rateReached(rate float64, window time.Duration, records int64) error {
 	if behind <= rate*max(behindMax.Seconds(), behindShare*window.Seconds()) {
 		return nil
 	}
-	return refusef("the rate was not reached: %.0f of %.0f records/s were acknowledged, so latencies would tell of a queue that grows; ask for less, or for more --concurrency and --clients",
+	return refusef("the rate was not reached: %.0f of %.0f records/s were acknowledged, so latencies would only reflect a growing queue; lower --rate, or raise --concurrency and --clients",
 		float64(records)/window.Seconds(), rate)
 }
 
@@ -93,11 +93,11 @@ func share(records int64, usages ...*report.Usage) {
 
 // preload writes the records that a reader will find. They do not count.
 func (r *run) preload(ctx context.Context) error {
-	r.say("writing %d records to be read", r.cfg.Preload)
+	r.say("preloading %d records", r.cfg.Preload)
 	return r.phase(ctx, plan{rec: newRecorder(0, 0), end: forever, records: r.cfg.Preload})
 }
 
-const ofFetches = "fetch requests that brought records, from request to answer, the check of the last one included"
+const ofFetches = "fetch requests that returned records, from request to response, including verification of the previous response"
 
 // consume reads what was written before, again and again until the time is up.
 // The first pass is always whole, and every whole pass is verified.
@@ -152,7 +152,7 @@ func (r *run) pass(ctx context.Context, rec *recorder, ends map[int32]int64, who
 	return v.finish()
 }
 
-const ofEndToEnd = "from when the record was due to its arrival at a consumer"
+const ofEndToEnd = "from a record's scheduled send time to its arrival at a consumer"
 
 // endToEnd writes at a rate and reads at the tail. The readers verify.
 func (r *run) endToEnd(ctx context.Context) (report.Result, error) {
@@ -216,7 +216,7 @@ func (r *run) catchUp(ctx context.Context) (report.Result, error) {
 	if err := r.preload(ctx); err != nil {
 		return report.Result{}, err
 	}
-	r.say("producing alone, then beside a reader that is %d records behind", r.cfg.Preload)
+	r.say("producing alone, then with a consumer that is %d records behind", r.cfg.Preload)
 	half := r.cfg.Duration / 2
 	now := time.Since(r.began)
 	before := newRecorder(now+r.cfg.WarmUp, now+r.cfg.WarmUp+half)
@@ -242,7 +242,7 @@ func (r *run) catchUp(ctx context.Context) (report.Result, error) {
 	}
 	res, err := r.produced(beside, server, client)
 	if err != nil {
-		return res, fmt.Errorf("producers beside the reader, which caught up after %v (a larger --preload keeps it busy): %w", (behind - reads.from).Round(time.Millisecond), err)
+		return res, fmt.Errorf("measure producers during catch-up, which ended after %v (raise --preload to prolong it): %w", (behind - reads.from).Round(time.Millisecond), err)
 	}
 	t, seconds := reads.totals(), reads.window().Seconds()
 	latency := latencyOf(t.latency)
@@ -327,14 +327,14 @@ func (r *run) breakAndMend(ctx context.Context, rec *recorder) (string, error) {
 	r.watch.strike(time.Since(r.began))
 	fault, err := r.cfg.Fault(ctx, t.Partitions[0].Leader)
 	if err != nil {
-		return "", fmt.Errorf("break a node: %w", err)
+		return "", fmt.Errorf("make a node fail: %w", err)
 	}
 	r.say("%s", fault)
 	if r.cfg.Heal == nil || !r.sleepUntil(ctx, rec.from+2*third) {
 		return fault, nil
 	}
 	if err := r.cfg.Heal(ctx); err != nil {
-		return "", fmt.Errorf("mend the node: %w", err)
+		return "", fmt.Errorf("restore the node: %w", err)
 	}
 	return fault, nil
 }

@@ -123,7 +123,7 @@ func (c *conn) receive(br *bufio.Reader) error {
 	}
 	n := binary.BigEndian.Uint32(size[:])
 	if n < 4 || int64(n) > int64(c.cfg.MaxBytes)+overheadMax {
-		return fmt.Errorf("answer of %d bytes", n)
+		return fmt.Errorf("invalid response size: %d bytes", n)
 	}
 	c.answer = slices.Grow(c.answer[:0], int(n))[:n]
 	_, err := io.ReadFull(br, c.answer)
@@ -133,7 +133,7 @@ func (c *conn) receive(br *bufio.Reader) error {
 // decode appends what the answer brought and moves on behind it.
 func (c *conn) decode(correlation int32, batches []Batch) ([]Batch, error) {
 	if got := int32(binary.BigEndian.Uint32(c.answer)); got != correlation {
-		return batches, fmt.Errorf("answer to request %d instead of %d", got, correlation)
+		return batches, fmt.Errorf("response has correlation ID %d instead of %d", got, correlation)
 	}
 	resp := kmsg.FetchResponse{Version: fetchVersion}
 	if err := resp.ReadFrom(c.answer[4:]); err != nil {
@@ -166,7 +166,7 @@ func (c *conn) follow(session int32) {
 func (c *conn) take(p *kmsg.FetchResponseTopicPartition, batches []Batch) ([]Batch, error) {
 	at, known := slices.BinarySearchFunc(c.parts, p.Partition, func(a position, b int32) int { return int(a.partition) - int(b) })
 	if !known {
-		return batches, fmt.Errorf("answer for partition %d, which was not asked for", p.Partition)
+		return batches, fmt.Errorf("response includes partition %d, which was not requested", p.Partition)
 	}
 	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 		return batches, fmt.Errorf("partition %d: %w", p.Partition, because(err))

@@ -21,7 +21,7 @@ func TestLimits(t *testing.T) {
 	fs[crashStart].Measured = 5.25
 	fs[idleCPU].Measured = 7
 	require.EqualError(t, fs.missed(), "above the limit: start after kill -9 with 10,000 partitions and 1 GiB of data: 5.25 s, the limit is 5 s; "+
-		"processor time of each of three idle nodes, 3,000 partitions with three replicas: 7.00 % of a core, the limit is 5 % of a core")
+		"CPU usage of each of three idle nodes, 3,000 partitions with three replicas: 7.00 % of a core, the limit is 5 % of a core")
 	require.Zero(t, limits[crashStart].Measured, "the limits are not written to")
 }
 

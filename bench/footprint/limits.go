@@ -13,13 +13,13 @@ import (
 var limits = [...]figure{
 	freshStart:  {What: "start of a fresh node to ready, median of 5", Unit: "ms", Limit: 300},
 	freshMemory: {What: "resident memory of a fresh node", Unit: "MB", Limit: 60},
-	idleMemory:  {What: "more resident memory with 10,000 idle partitions", Unit: "MB", Limit: 100},
+	idleMemory:  {What: "additional resident memory with 10,000 idle partitions", Unit: "MB", Limit: 100},
 	crashStart:  {What: "start after kill -9 with 10,000 partitions and 1 GiB of data", Unit: "s", Limit: 5},
-	loadMemory:  {What: "most resident memory with a budget of 512 MiB while 8 clients write 2 GiB", Unit: "MiB", Limit: budgetBytes >> 20},
+	loadMemory:  {What: "peak resident memory with a budget of 512 MiB while 8 clients write 2 GiB", Unit: "MiB", Limit: budgetBytes >> 20},
 	firstWrite:  {What: "start of three fresh nodes to the first acks=all write to three replicas", Unit: "s", Limit: 5},
-	idleCPU:     {What: "processor time of each of three idle nodes, 3,000 partitions with three replicas", Unit: "% of a core", Limit: 5},
+	idleCPU:     {What: "CPU usage of each of three idle nodes, 3,000 partitions with three replicas", Unit: "% of a core", Limit: 5},
 	creation:    {What: "creation of 10,000 partitions with three replicas", Unit: "s", Limit: 60},
-	topicCost:   {What: "processor time for the ten thousandth topic, by that for the hundredth", Unit: "times", Limit: 2},
+	topicCost:   {What: "CPU time to create topic 10,000, relative to topic 100", Unit: "times", Limit: 2},
 }
 
 const (

@@ -21,8 +21,8 @@ import (
 
 func main() {
 	var m measurement
-	flag.StringVar(&m.binary, "binary", "bin/chronik", "the program to measure")
-	flag.StringVar(&m.dir, "dir", "", "where the nodes' data go, 3 GB for a while (default: the system's temporary directory)")
+	flag.StringVar(&m.binary, "binary", "bin/chronik", "chronik binary to measure")
+	flag.StringVar(&m.dir, "dir", "", "directory for the nodes' data, temporarily 3 GB (default: the system's temporary directory)")
 	asJSON := flag.Bool("json", false, "print JSON instead of a table")
 	flag.Parse()
 	// SIGPIPE: nobody reads what is said any more. The nodes must be stopped then, too.

@@ -114,7 +114,7 @@ func (m *measurement) crash(ctx context.Context, c *cluster) error {
 	kept := int64(0)
 	ends.Each(func(o kadm.ListedOffset) { kept += o.Offset })
 	if kept != records {
-		return fmt.Errorf("after kill -9 the partitions end at %d records in all, %d were acknowledged", kept, records)
+		return fmt.Errorf("after kill -9 the partitions hold %d records, but %d were acknowledged", kept, records)
 	}
 	return nil
 }
@@ -197,7 +197,7 @@ func (m *measurement) start(ctx context.Context, n int, flags ...string) (*clust
 		return nil, err
 	}
 	if len(c.Pids()) != n {
-		return nil, errors.Join(errors.New("the nodes' processes are not seen in /proc, which tells what they take"), c.Close())
+		return nil, errors.Join(errors.New("cannot measure CPU and memory: the nodes' processes are not visible in /proc"), c.Close())
 	}
 	started := &cluster{Cluster: c}
 	if started.client, err = started.connect(); err != nil {

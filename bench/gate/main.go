@@ -37,14 +37,14 @@ type options struct {
 }
 
 // errRegressed tells that something got dearer; the output says what.
-var errRegressed = errors.New("the hot path got dearer; if that is wanted, name the benchmarks with -allow")
+var errRegressed = errors.New("the hot path regressed; if that is intended, name the benchmarks with -allow")
 
 func main() {
 	var o options
-	flag.StringVar(&o.base, "base", "", "commit to compare with (default: where the branch left main; on main, the commit before)")
-	flag.StringVar(&o.allow, "allow", "", "regular expression of benchmarks that may get dearer, such as 'wal/partlog Append'")
-	flag.BoolVar(&o.all, "all", false, "run packages, too, whose test binaries are the same for both commits")
-	flag.DurationVar(&o.within, "within", 150*time.Second, "how long after the start instructions may be counted; what is left then is compared by allocations only")
+	flag.StringVar(&o.base, "base", "", "commit to compare with (default: the merge base with main; on main, the previous commit)")
+	flag.StringVar(&o.allow, "allow", "", "regular expression of benchmarks that may regress, such as 'wal/partlog Append'")
+	flag.BoolVar(&o.all, "all", false, "also run packages whose test binaries are identical in both commits")
+	flag.DurationVar(&o.within, "within", 150*time.Second, "time limit for counting instructions; the remaining benchmarks are compared by allocations only")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, os.Stdout, ".", o)

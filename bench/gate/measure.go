@@ -62,7 +62,7 @@ func measure(ctx context.Context, out io.Writer, before, after *tree, all bool) 
 	unchanged := 0
 	for _, pkg := range after.packages {
 		if before.place(pkg) == "" {
-			fmt.Fprintf(out, "%s: new here, not compared\n", pkg)
+			fmt.Fprintf(out, "%s: not in the base commit, not compared\n", pkg)
 			continue
 		}
 		if equal, err := same(pkg, before, after); err != nil {
@@ -154,7 +154,7 @@ func countAll(ctx context.Context, out io.Writer, pairs []*pair, trees [2]*tree,
 	}
 	wg.Wait()
 	if ctx.Err() == nil && limited.Err() != nil {
-		fmt.Fprintln(out, "the time was up before all instructions were counted")
+		fmt.Fprintln(out, "-within expired before all instructions were counted")
 		return nil // what failed did so because it was ended
 	}
 	return errors.Join(errs...)

@@ -113,13 +113,13 @@ func loadJetStream(ctx context.Context, bin string, s *server, j job) (res repor
 		}
 	}
 	if err := load.Wait(); err != nil {
-		return res, fmt.Errorf("the load of JetStream: %w: %s", err, errOut.String())
+		return res, fmt.Errorf("JetStream load generator: %w: %s", err, errOut.String())
 	}
 	if err := json.Unmarshal([]byte(last), &res); err != nil {
-		return res, fmt.Errorf("what the load of JetStream printed last: %q: %w", last, err)
+		return res, fmt.Errorf("parse the last line of the JetStream load generator: %q: %w", last, err)
 	}
 	if len(cpu) != 2 || res.Records == 0 {
-		return res, errors.New("the load of JetStream had no acknowledgement while it measured")
+		return res, errors.New("the JetStream load generator received no acknowledgement while measuring")
 	}
 	used := (cpu[1] - cpu[0]).Seconds()
 	res.Server = &report.Usage{CPUSeconds: used, CPUPerMillion: used / float64(res.Records) * 1e6, Cores: used / res.Seconds, RSSMaxMB: float64(machine.RSS(s.pids())) / 1e6}

@@ -53,15 +53,15 @@ func main() {
 	var o options
 	flag.IntVar(&o.rounds, "rounds", 1, "times that each system runs each job; the table has medians")
 	flag.StringVar(&o.only, "only", "", "systems to measure, separated by commas: chronik, kafka, kafka-flush, jetstream (default: all)")
-	flag.StringVar(&o.nodes, "nodes", "1,3", "sizes of clusters")
+	flag.StringVar(&o.nodes, "nodes", "1,3", "cluster sizes, separated by commas")
 	flag.StringVar(&o.jobs, "jobs", "", "jobs to run, separated by commas (default: all)")
-	flag.StringVar(&o.binary, "binary", "", "chronik binary (default: one that is built)")
+	flag.StringVar(&o.binary, "binary", "", "chronik binary (default: build it)")
 	flag.StringVar(&o.out, "out", "bench/results", "directory for the results")
 	flag.StringVar(&o.work, "work", "", "where the servers keep their data while they run (default: the temporary directory)")
-	flag.DurationVar(&o.warmUp, "warm-up", 5*time.Second, "time before anything counts")
+	flag.DurationVar(&o.warmUp, "warm-up", 5*time.Second, "how long each job runs before it is measured")
 	flag.DurationVar(&o.rehearsal, "rehearsal", 30*time.Second, "how long each system that speaks the Kafka protocol works at full load before its first job")
 	flag.DurationVar(&o.duration, "duration", 10*time.Second, "how long each job is measured")
-	flag.Float64Var(&o.rate, "rate", 10_000, "records per second of produce-at-rate and end-to-end if produce-16 is not among the jobs; else they go by its throughput")
+	flag.Float64Var(&o.rate, "rate", 10_000, "records per second of produce-at-rate and end-to-end if produce-16 is not among the jobs; otherwise their rate is derived from its throughput")
 	flag.BoolVar(&o.tls, "tls", false, "encrypt the connections of clients; not with jetstream")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -102,7 +102,7 @@ type system struct {
 // job is a workload with all settings.
 type job struct {
 	name      string
-	nodes     []int // sizes of clusters that it runs on
+	nodes     []int // cluster sizes, separated by commas that it runs on
 	jetStream bool  // JetStream's load can do it, too
 	// share is the job's rate as a part of what the slowest system does in
 	// produce-16; 0: it has no rate, or one of its own.
@@ -185,7 +185,7 @@ func run(ctx context.Context, o options) (err error) {
 	return res.failed()
 }
 
-// choose returns the jobs and sizes of clusters that the flags name.
+// choose returns the jobs and cluster sizes, separated by commas that the flags name.
 func (o *options) choose() ([]job, []int, error) {
 	all := jobs(*o)
 	if o.jobs != "" {
@@ -394,7 +394,7 @@ func (r *results) settle(ctx context.Context) error {
 	machine.ForgetFiles(r.work)
 	quiet, err := machine.AwaitQuietDisk(ctx, r.work)
 	if err == nil && !quiet {
-		fmt.Fprintln(os.Stderr, "the disk is slow or busy with something else: latencies of what fsyncs are its own")
+		fmt.Fprintln(os.Stderr, "the disk is slow or busy: the latency of systems that fsync will reflect that")
 	}
 	return err
 }

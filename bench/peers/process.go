@@ -65,7 +65,7 @@ func (d *daemon) ended() error {
 		return err
 	}
 	const tail = 2000
-	return fmt.Errorf("%s ended by itself: %s", filepath.Base(d.cmd.Path), raw[max(0, len(raw)-tail):])
+	return fmt.Errorf("%s exited unexpectedly: %s", filepath.Base(d.cmd.Path), raw[max(0, len(raw)-tail):])
 }
 
 // daemons are the processes of one cluster, and the directory with its data.

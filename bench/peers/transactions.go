@@ -109,7 +109,7 @@ func (r *transactional) open(ctx context.Context) error {
 			return err
 		}
 		if _, _, err := cl.ProducerID(ctx); err != nil {
-			return fmt.Errorf("id of a producer: %w", err)
+			return fmt.Errorf("get a producer ID: %w", err)
 		}
 	}
 	return nil
@@ -282,7 +282,7 @@ func (r *transactional) verify(ctx context.Context) (report.Verified, error) {
 		}
 		fetches.EachRecord(func(rec *kgo.Record) {
 			if rec.Offset < next[rec.Partition] || !bytes.Equal(rec.Value, r.value) {
-				wrong = fmt.Errorf("partition %d, offset %d: not what was written, or again", rec.Partition, rec.Offset)
+				wrong = fmt.Errorf("partition %d, offset %d: the record is corrupt or duplicated", rec.Partition, rec.Offset)
 			}
 			next[rec.Partition] = rec.Offset + 1
 			got++

@@ -34,7 +34,7 @@ func TestJetStreamServerUsage(t *testing.T) {
 	require.Positive(t, res.Server.RSSMaxMB)
 	for script, want := range map[string]string{
 		"echo no stream >&2; exit 1":          "no stream",
-		"echo hello":                          `printed last: "hello"`,
+		"echo hello":                          `load generator: "hello"`,
 		`echo now; echo now; echo '{}'`:       "no acknowledgement",
 		`echo '{"records": 1, "seconds": 2}'`: "no acknowledgement",
 	} {

@@ -100,7 +100,7 @@ func (r *request) readAnswer(br *bufio.Reader) error {
 	}
 	n := binary.BigEndian.Uint32(size[:])
 	if n < 4 || n > answerMax {
-		return fmt.Errorf("answer of %d bytes", n)
+		return fmt.Errorf("invalid response size: %d bytes", n)
 	}
 	if cap(r.answer) < int(n) {
 		r.answer = make([]byte, n)
@@ -114,7 +114,7 @@ func (r *request) readAnswer(br *bufio.Reader) error {
 
 func (r *request) decode(answer []byte) error {
 	if got := int32(binary.BigEndian.Uint32(answer)); got != r.correlation {
-		return fmt.Errorf("answer to request %d instead of %d", got, r.correlation)
+		return fmt.Errorf("response has correlation ID %d instead of %d", got, r.correlation)
 	}
 	resp := kmsg.ProduceResponse{Version: produceVersion}
 	if err := resp.ReadFrom(answer[4:]); err != nil {
@@ -122,14 +122,14 @@ func (r *request) decode(answer []byte) error {
 	}
 	r.outcomes = r.outcomes[:0]
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != len(r.batches) {
-		return fmt.Errorf("answer to %d partitions is not for as many", len(r.batches))
+		return fmt.Errorf("response does not match the %d partitions of the request", len(r.batches))
 	}
 	parts := resp.Topics[0].Partitions
 	for i, b := range r.batches {
 		at := i
 		for k := 0; parts[at].Partition != b.partition; k++ { // another order than ours
 			if k == len(parts) {
-				return fmt.Errorf("no answer for partition %d", b.partition)
+				return fmt.Errorf("response lacks partition %d", b.partition)
 			}
 			at = (at + 1) % len(parts)
 		}

@@ -74,8 +74,8 @@ func TestAnswer(t *testing.T) {
 	require.NoError(t, r.decode(answerTo(5, 2, 0, 1)))
 	require.Equal(t, []outcome{{0, nil}, {100, kerr.NotEnoughReplicas}, {200, nil}}, r.outcomes)
 	require.ErrorContains(t, r.decode(answerTo(6, 0, 1, 2)), "instead of 5")
-	require.ErrorContains(t, r.decode(answerTo(5, 0, 1)), "not for as many")
-	require.ErrorContains(t, r.decode(answerTo(5, 0, 1, 3)), "no answer for partition 2")
+	require.ErrorContains(t, r.decode(answerTo(5, 0, 1)), "does not match the 3 partitions")
+	require.ErrorContains(t, r.decode(answerTo(5, 0, 1, 3)), "response lacks partition 2")
 }
 
 func FuzzAnswer(f *testing.F) {

@@ -102,7 +102,7 @@ func plots(reports []*Report, curves []curve) []*plot {
 	latency := &plot{title: "Latency by percentile", x: axis{label: "percentile", ticks: nines}, y: axis{label: "ms", log: true}}
 	rate := &plot{title: "Throughput over time", x: axis{label: "seconds"}, y: axis{label: "records/s"}}
 	p99 := &plot{title: "p99 over time", x: axis{label: "seconds"}, y: axis{label: "ms", log: true}}
-	memory := &plot{title: "Memory of the server over time", x: axis{label: "seconds"}, y: axis{label: "MB"}}
+	memory := &plot{title: "Server memory over time", x: axis{label: "seconds"}, y: axis{label: "MB"}}
 	for _, c := range curves {
 		var at, fast, slow, rss [][2]float64
 		for _, p := range c.res.Percentiles {
@@ -157,7 +157,7 @@ func sweeps(reports []*Report, curves []curve) []*plot {
 		if kinds[vary] == nil {
 			kinds[vary] = &[2]*plot{
 				{title: "Throughput by " + vary, x: axis{label: vary, log: true}, y: axis{label: "records/s"}},
-				{title: "Processor time of the server by " + vary, x: axis{label: vary, log: true}, y: axis{label: "µs per record"}},
+				{title: "Server CPU time by " + vary, x: axis{label: vary, log: true}, y: axis{label: "µs per record"}},
 			}
 			out = append(out, kinds[vary][0], kinds[vary][1])
 		}

@@ -44,7 +44,7 @@ func TestPageRefersToNothing(t *testing.T) {
 	}
 	require.Contains(t, text, "before &lt;script&gt;", "labels are text")
 	require.Contains(t, text, "a &lt;b&gt;note")
-	for _, title := range []string{"Latency by percentile", "Throughput over time", "p99 over time", "Memory of the server over time", "Throughput by partitions", "Processor time of the server by partitions"} {
+	for _, title := range []string{"Latency by percentile", "Throughput over time", "p99 over time", "Server memory over time", "Throughput by partitions", "Server CPU time by partitions"} {
 		require.Contains(t, text, title)
 	}
 	require.NotContains(t, text, "NaN")

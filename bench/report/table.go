@@ -40,7 +40,7 @@ func (r *Report) Remarks() []string {
 	for _, res := range r.All() {
 		add("latency: " + res.LatencyOf)
 		if a := res.Acknowledged; a != nil {
-			add(fmt.Sprintf("acknowledged after: p50 %s, p99 %s, max %s ms", Ms(a.P50), Ms(a.P99), Ms(a.Max)))
+			add(fmt.Sprintf("acknowledgement latency: p50 %s, p99 %s, max %s ms", Ms(a.P50), Ms(a.P99), Ms(a.Max)))
 		}
 		if reads := res.Reads; reads != nil {
 			s := fmt.Sprintf("%d consumer(s) read %s records/s, %.1f MB/s", reads.Consumers, Thousands(reads.RecordsPerSecond), reads.MBPerSecond)
@@ -50,7 +50,7 @@ func (r *Report) Remarks() []string {
 			add(s)
 		}
 		if c := res.CatchUp; c != nil {
-			add(fmt.Sprintf("producers' p99 %s ms alone, %s ms beside the reader (%.2f times); the reader caught up in time: %v", Ms(c.Before.P99), Ms(c.During.P99), c.P99Ratio, c.Done))
+			add(fmt.Sprintf("produce p99 %s ms alone, %s ms with the lagging consumer (%.2f times); the consumer caught up in time: %v", Ms(c.Before.P99), Ms(c.During.P99), c.P99Ratio, c.Done))
 		}
 		if f := res.Failover; f != nil {
 			add(fmt.Sprintf("%s: %d of %d partitions interrupted, the longest for %.0f ms, the median partition for %.0f ms", f.Fault, f.Interrupted, res.Partitions, f.LongestMs, f.MedianMs))

@@ -50,7 +50,7 @@ func (c *Cluster) Access() *Access { return &c.access }
 // ones, and has all nodes that run read them.
 func (c *Cluster) ExchangeKeys() error {
 	if c.keys == nil {
-		return errors.New("the cluster is not locked")
+		return errors.New("cannot rotate keys: the cluster is not secured")
 	}
 	if err := c.keys.exchange(); err != nil {
 		return err

@@ -84,7 +84,7 @@ func (r *runner) call(ctx context.Context, addr, method, path string, in, out an
 		if json.Unmarshal(raw, &failure) == nil && failure.Error != "" {
 			return errors.New(failure.Error)
 		}
-		return fmt.Errorf("%s answers %s", addr, resp.Status)
+		return fmt.Errorf("%s returned %s", addr, resp.Status)
 	}
 	if out == nil {
 		return nil

@@ -119,13 +119,13 @@ func (p *producers) finish(ctx context.Context) error {
 	}()
 	for _, cl := range p.clients {
 		if err := cl.Flush(ctx); err != nil {
-			return fmt.Errorf("%d records of a producer are still unanswered: %w", cl.BufferedProduceRecords(), err)
+			return fmt.Errorf("a producer still has %d records without a response: %w", cl.BufferedProduceRecords(), err)
 		}
 	}
 	select {
 	case <-done:
 	case <-ctx.Done():
-		return fmt.Errorf("a producer does not end: %w", ctx.Err())
+		return fmt.Errorf("a producer did not stop: %w", ctx.Err())
 	}
 	for _, cl := range p.clients {
 		if err := cl.Flush(ctx); err != nil {

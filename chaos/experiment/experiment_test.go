@@ -371,7 +371,7 @@ faults:
 
 	opts.Scenario = parse(t, "name: kills\nbreaks: a node.\nfaults: [{fault: kill}]\n")
 	_, err = experiment.Run(t.Context(), opts)
-	require.ErrorContains(t, err, "only a cluster that the run has started itself can suffer")
+	require.ErrorContains(t, err, "the fault kill needs a cluster that the run starts itself")
 	closed := start()
 	opts.Scenario = s
 	opts.Bootstrap, opts.Admin = []string{closed.Fact("kafka")}, []string{closed.Fact("admin")}

@@ -53,7 +53,7 @@ func (r *runner) faults(ctx context.Context) error {
 		}
 		switch {
 		case r.enough() || r.halted:
-			r.opts.Logf("the faults end after %v of %v", time.Since(began).Round(time.Second), time.Duration(r.s.Duration))
+			r.opts.Logf("ending the faults early, after %v of %v", time.Since(began).Round(time.Second), time.Duration(r.s.Duration))
 			return r.heal(ctx)
 		case ending != nil:
 			if r.outliving(ending) {
@@ -91,7 +91,7 @@ func (r *runner) outliving(h *happening) bool {
 	if len(silent) == 0 || time.Since(h.struck) < limit {
 		return len(silent) > 0
 	}
-	r.violate(history.Stuck, "the others do not carry on within %v after %s: nothing was written to %d partitions, the first is %v",
+	r.violate(history.Stuck, "the remaining nodes did not take over within %v after %s: no record was acknowledged on %d partitions, including %v",
 		limit, describe(&h.Event), len(silent), silent[0])
 	h.struck = time.Time{} // once is enough
 	return false
@@ -287,7 +287,7 @@ func (r *runner) choose(ctx context.Context, e *scenario.Event) (nodes []int, wh
 	}
 	if (e.Fault.Disables() || e.Fault.Forgets()) && down >= *r.s.Limits.Down {
 		if len(partial) == 0 {
-			return nil, fmt.Sprintf("%d nodes are down already", down)
+			return nil, fmt.Sprintf("%d nodes are already down", down)
 		}
 		// The others must stay up until it is whole. It may be hit again, but not so often that
 		// it never can be.
@@ -321,7 +321,7 @@ func (r *runner) choose(ctx context.Context, e *scenario.Event) (nodes []int, wh
 		return []int{want}, ""
 	}
 	if len(up) == 0 {
-		return nil, "no such node is up"
+		return nil, "no matching node is up"
 	}
 	return []int{up[e.Draw%uint64(len(up))]}, ""
 }
@@ -528,13 +528,13 @@ func (r *runner) recover(ctx context.Context, healed time.Time) error {
 		limit time.Duration
 		check func(context.Context) error
 	}{
-		{"all partitions are written to", time.Duration(r.s.Limits.Resume), func(ctx context.Context) error { return r.awaitWrites(ctx, healed, limit) }},
-		{"nodes are ready", limit, r.allReady},
-		{"all nodes are whole", limit, r.allWhole},
-		{"the cluster is upgraded", limit, r.upgraded},
-		{"all nodes know the same leaders", limit, r.sameLeaders},
-		{"nothing is found wrong", limit, r.sound},
-		{"leaders and bytes are even", limit, r.even},
+		{"all partitions to accept writes", time.Duration(r.s.Limits.Resume), func(ctx context.Context) error { return r.awaitWrites(ctx, healed, limit) }},
+		{"all nodes to be ready", limit, r.allReady},
+		{"all replicas and cluster changes to complete", limit, r.allWhole},
+		{"the upgrade to finish", limit, r.upgraded},
+		{"all nodes to agree on the leaders", limit, r.sameLeaders},
+		{"the doctor findings to clear", limit, r.sound},
+		{"leaders and data to be balanced", limit, r.even},
 	} {
 		bounded, cancel := context.WithDeadline(ctx, healed.Add(step.limit))
 		err := await(bounded, func() error { return step.check(bounded) })
@@ -543,7 +543,7 @@ func (r *runner) recover(ctx context.Context, healed time.Time) error {
 			if ctx.Err() != nil {
 				return errInterrupted
 			}
-			r.violate(history.Stuck, "%v after everything was healed it is not so that %s: %v", step.limit, step.what, err)
+			r.violate(history.Stuck, "still waiting, %v after the faults ended, for %s: %v", step.limit, step.what, err)
 			return nil
 		}
 	}

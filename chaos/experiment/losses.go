@@ -178,7 +178,7 @@ func (r *runner) allWhole(ctx context.Context) error {
 		return err
 	}
 	if len(d.Moves) > 0 {
-		return fmt.Errorf("%d partitions are on their way between shards", len(d.Moves))
+		return fmt.Errorf("%d partitions are still moving between shards", len(d.Moves))
 	}
 	return r.replicated(d, r.level) // on a busy machine there is always one that is late
 }

@@ -161,7 +161,7 @@ func (r *runner) form(ctx context.Context) error {
 		var err error
 		if r.s.Network() {
 			if r.net, err = cluster.NewNetwork(); err != nil {
-				return fmt.Errorf("the scenario needs a network of its own, which takes Linux and root: %w", err)
+				return fmt.Errorf("the scenario needs network namespaces, which require Linux and root: %w", err)
 			}
 		}
 		r.opts.Logf("starting %d nodes", r.s.Nodes)
@@ -195,14 +195,14 @@ func (r *runner) form(ctx context.Context) error {
 // themselves be broken.
 func (r *runner) meet(ctx context.Context) error {
 	if r.s.Locked {
-		return fmt.Errorf("scenario %s needs a locked cluster, which only the run itself can start", r.s.Name)
+		return fmt.Errorf("scenario %s needs a secured cluster that the run starts itself; omit --bootstrap and --admin", r.s.Name)
 	}
 	if r.s.Load.Keyed > 0 || r.opts.UpgradeFrom != "" {
-		return fmt.Errorf("scenario %s: keyed topics and upgrades need a cluster that the run starts itself", r.s.Name)
+		return fmt.Errorf("scenario %s: keyed topics and upgrades need a cluster that the run starts itself; omit --bootstrap and --admin", r.s.Name)
 	}
 	for i := range r.s.Faults {
 		if f := &r.s.Faults[i]; !f.Injected() && f.Fault != scenario.Transfer {
-			return fmt.Errorf("scenario %s asks for %s, which only a cluster that the run has started itself can suffer", r.s.Name, f.Fault)
+			return fmt.Errorf("scenario %s: the fault %s needs a cluster that the run starts itself; omit --bootstrap and --admin", r.s.Name, f.Fault)
 		}
 	}
 	r.labels = make(map[int32]string)
@@ -239,7 +239,7 @@ func (r *runner) work(ctx context.Context) error {
 	r.cons.calm.Store(true)
 	healed := time.Now()
 	r.out.Healed = r.line.since(healed)
-	r.opts.Logf("everything is healed; waiting until everything works")
+	r.opts.Logf("all faults have ended; waiting for the cluster to recover")
 	stable := make(chan []history.Violation, 1)
 	go func() {
 		var wrong []history.Violation
@@ -313,7 +313,7 @@ func (r *runner) awaitCommits(ctx context.Context, limit time.Duration) error {
 	return await(ctx, func() error {
 		for _, p := range r.prod.probed() {
 			if r.h.CommitFloor(groupName, p) == 0 {
-				return fmt.Errorf("the consumer group committed nothing of %v within %v", p, limit)
+				return fmt.Errorf("the consumer group committed no offset for %v within %v", p, limit)
 			}
 		}
 		return nil
@@ -378,7 +378,7 @@ func (r *runner) awaitWrites(ctx context.Context, since time.Time, limit time.Du
 	probed := r.prod.probed()
 	return await(ctx, func() error {
 		if silent := r.gaps.Silent(since, probed); len(silent) > 0 {
-			return fmt.Errorf("no record was written within %v to %d partitions, the first is %v", limit, len(silent), silent[0])
+			return fmt.Errorf("no record was acknowledged within %v on %d partitions, including %v", limit, len(silent), silent[0])
 		}
 		return nil
 	})

@@ -77,13 +77,13 @@ func (r *runner) even(ctx context.Context) error {
 		bytes[node] = dir.Size()
 	}
 	err = errors.Join(
-		uneven("leaders of shards", shards, false, 0), uneven("leaders of partitions", partitions, true, 2), uneven("bytes", bytes, true, unevenBytes),
+		uneven("shard leaders", shards, false, 0), uneven("partition leaders", partitions, true, 2), uneven("bytes", bytes, true, unevenBytes),
 	)
 	if err == nil {
 		return nil
 	}
 	if under := r.unfinished(); under != nil {
-		return fmt.Errorf("%w; under way is: %w", err, under)
+		return fmt.Errorf("%w; in progress: %w", err, under)
 	}
 	r.have("rebalance", -1, false) // what was asked for before may have been undone by a node that went
 	return err
@@ -101,7 +101,7 @@ func uneven(what string, by map[int32]int64, fifth bool, some int64) error {
 	}
 	for _, n := range by {
 		if n < total/nodes-some || n > (total+nodes-1)/nodes+some {
-			return fmt.Errorf("%s are not even: %v", what, by)
+			return fmt.Errorf("%s are not balanced across node IDs: %v", what, by)
 		}
 	}
 	return nil

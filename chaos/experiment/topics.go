@@ -207,9 +207,9 @@ func (a *topics) finish(ctx context.Context, nodes []string, logf func(string, .
 		a.log.Settled(name, told[name])
 	}
 	wrong, undecided := a.log.Check()
-	logf("%d requests of administrators about %d topics are checked", a.asked.Load(), len(a.log.Topics()))
+	logf("checked %d admin requests on %d topics", a.asked.Load(), len(a.log.Topics()))
 	if len(undecided) > 0 {
-		logf("it would take too long to tell if the answers about %s are true", strings.Join(undecided, ", "))
+		logf("the linearizability check timed out for %s", strings.Join(undecided, ", "))
 	}
 	return wrong
 }
@@ -233,7 +233,7 @@ func (a *topics) agreed(ctx context.Context, nodes []string) (told map[string]me
 			told = now
 		}
 		if !maps.Equal(told, now) {
-			return nil, fmt.Errorf("the nodes do not agree on the topics %v after the last request: %s knows %d, %s knows %d or others",
+			return nil, fmt.Errorf("the nodes still report different topics %v after the last request: %s lists %d, %s lists %d",
 				agreeLimit, nodes[0], len(told), seed, len(now))
 		}
 	}

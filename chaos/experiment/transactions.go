@@ -217,14 +217,14 @@ func (x *transactions) settle(ctx context.Context, working bool) []history.Viola
 		}
 		open, err := workload.Unstable(bounded, cl, ends, x.topics()...)
 		if err == nil && len(open) > 0 {
-			err = fmt.Errorf("transactions are open in %d partitions, the first is %v", len(open), open[0])
+			err = fmt.Errorf("transactions are open in %d partitions, including %v", len(open), open[0])
 		}
 		return err
 	})
 	if err == nil || ctx.Err() != nil {
 		return nil
 	}
-	return []history.Violation{{Kind: history.Hanging, Detail: fmt.Sprintf("%v after the last fault, or the last client: %v", time.Since(began).Round(time.Second), err)}}
+	return []history.Violation{{Kind: history.Hanging, Detail: fmt.Sprintf("%v after the last fault or client ended: %v", time.Since(began).Round(time.Second), err)}}
 }
 
 // finish ends the writing, and the copying once all is copied.

@@ -33,7 +33,7 @@ func (r *runner) verify(ctx context.Context) error {
 	}
 	if r.txns != nil {
 		r.extra = append(r.extra, r.txns.finish(ctx, time.Duration(r.s.Limits.Recover))...)
-		r.opts.Logf("%d transactions were committed, %d were aborted, of %d the clients do not know",
+		r.opts.Logf("transactions: %d committed, %d aborted, %d with unknown outcome",
 			r.txns.h.Count(history.Committed), r.txns.h.Count(history.Aborted), r.txns.h.Count(history.InDoubt))
 	}
 	if *r.s.Load.Consumers > 0 && !r.stuck() {
@@ -49,7 +49,7 @@ func (r *runner) verify(ctx context.Context) error {
 	}
 	<-r.watched                // the last who uses the target
 	r.target.Seeds = r.seeds() // of the founders all may be gone, or about to be stopped
-	r.opts.Logf("reading everything back")
+	r.opts.Logf("reading all records back")
 	if done, err := r.readAll(ctx); done || err != nil || r.cluster == nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (r *runner) finishProducers(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return errInterrupted
 		}
-		r.violate(history.Unanswered, "%v after the producing ended: %v", flushLimit, err)
+		r.violate(history.Unanswered, "%v after the producers stopped: %v", flushLimit, err)
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func (r *runner) finishConsumers(ctx context.Context) error {
 	if err == nil {
 		err = await(bounded, func() error {
 			if behind := r.h.SeenTo(groupName, ends); len(behind) > 0 {
-				return fmt.Errorf("%d partitions are not read to their ends, the first is %v", len(behind), behind[0])
+				return fmt.Errorf("%d partitions are not fully consumed, including %v", len(behind), behind[0])
 			}
 			return nil
 		})
@@ -128,7 +128,7 @@ func (r *runner) finishConsumers(ctx context.Context) error {
 		return errInterrupted
 	}
 	if err != nil {
-		r.violate(history.Stuck, "%v after the producing ended the consumer group is behind: %v", limit, err)
+		r.violate(history.Stuck, "%v after the producers stopped, the consumer group still lags: %v", limit, err)
 		return nil
 	}
 	r.extra = append(r.extra, r.h.CheckSeen(groupName)...)
@@ -173,7 +173,7 @@ func (r *runner) readAll(ctx context.Context) (done bool, err error) {
 		if ctx.Err() != nil {
 			return true, errInterrupted
 		}
-		r.violate(history.Stuck, "reading everything back: %v", err)
+		r.violate(history.Stuck, "reading all records back: %v", err)
 		return true, nil
 	}
 	r.out.Reads++
@@ -208,7 +208,7 @@ func (r *runner) summarize() {
 	out.Violations = append(r.extra, out.Violations...)
 	if out.Counts.Acked < r.s.Limits.MinRecords {
 		out.Violations = append(out.Violations, history.Violation{
-			Kind: history.Unavailable, Detail: fmt.Sprintf("only %d records were acknowledged, %d are needed for the run to mean something", out.Counts.Acked, r.s.Limits.MinRecords),
+			Kind: history.Unavailable, Detail: fmt.Sprintf("only %d records were acknowledged; limits.min-records requires %d", out.Counts.Acked, r.s.Limits.MinRecords),
 		})
 	}
 	if r.s.Limits.Unrefused {

@@ -97,7 +97,7 @@ func (c *checker) told(p Partition, entries []Entry) {
 	end := int64(len(entries))
 	for _, observer := range slices.Sorted(maps.Keys(part.watermarks)) {
 		if seen := part.watermarks[observer]; seen > end {
-			c.h.violate(WatermarkBack, p, end, "%s had seen %d, the log ends here", observer, seen)
+			c.h.violate(WatermarkBack, p, end, "%s saw high watermark %d, but the log ends here", observer, seen)
 		}
 	}
 	at := func(offset int) Value {
@@ -108,12 +108,12 @@ func (c *checker) told(p Partition, entries []Entry) {
 	}
 	for offset, want := range part.acked {
 		if got := at(offset); want != (Value{}) && got != want {
-			c.h.violate(Lost, p, int64(offset), "%v was acknowledged, the log holds %v", want, describe(got))
+			c.h.violate(Lost, p, int64(offset), "%v was acknowledged, but the log holds %v", want, describe(got))
 		}
 	}
 	for offset, want := range part.delivered {
 		if got := at(offset); want != (Value{}) && got != want {
-			c.h.violate(Changed, p, int64(offset), "%v was delivered, the log holds %v", want, describe(got))
+			c.h.violate(Changed, p, int64(offset), "%v was delivered, but the log holds %v", want, describe(got))
 		}
 	}
 }

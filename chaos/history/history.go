@@ -159,7 +159,7 @@ func (h *History) Acked(p Partition, offset int64, v Value) {
 	part := h.partition(p)
 	before := set(&part.acked, offset, v)
 	if before != (Value{}) {
-		h.violate(AckTwice, p, offset, "given to %v and to %v", before, v)
+		h.violate(AckTwice, p, offset, "the offset was acknowledged for both %v and %v", before, v)
 	}
 }
 
@@ -189,7 +189,7 @@ func (h *History) Watermark(observer string, p Partition, offset int64) {
 	defer h.mu.Unlock()
 	part := h.partition(p)
 	if before := part.watermarks[observer]; offset < before {
-		h.violate(WatermarkBack, p, offset, "%s had seen %d", observer, before)
+		h.violate(WatermarkBack, p, offset, "%s had already seen high watermark %d", observer, before)
 		return
 	}
 	part.watermarks[observer] = offset

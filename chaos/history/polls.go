@@ -70,11 +70,11 @@ func (s *Poller) Polled(offset int64, v Value) {
 	case s.next < 0 && offset < s.floor:
 		s.h.violate(WrongResume, s.at, offset, "group %s had committed %d before the member was assigned the partition", s.group, s.floor)
 	case s.next < 0 && s.group != "" && offset > s.h.group(s.group, s.at).highest:
-		s.h.violate(PollSkip, s.at, offset, "a member of group %s begins here, the group never committed more than %d", s.group, s.h.group(s.group, s.at).highest)
+		s.h.violate(PollSkip, s.at, offset, "a member of group %s starts here, but the group never committed more than %d", s.group, s.h.group(s.group, s.at).highest)
 	case s.next >= 0 && offset < s.next:
-		s.h.violate(PollBack, s.at, offset, "the consumer had been given %d before", s.next-1)
+		s.h.violate(PollBack, s.at, offset, "the consumer's previous record had offset %d", s.next-1)
 	case s.next >= 0 && offset > s.next:
-		s.h.violate(PollSkip, s.at, offset, "the consumer had been given %d before", s.next-1)
+		s.h.violate(PollSkip, s.at, offset, "the consumer's previous record had offset %d", s.next-1)
 	}
 	s.next = offset + 1
 	if s.group == "" {
@@ -193,7 +193,7 @@ func (h *History) CheckSeen(group string) []Violation {
 			}
 		}
 		if missing > 0 {
-			h.violate(Unseen, p, first, "group %s was never given %v and %d more acknowledged records of the partition",
+			h.violate(Unseen, p, first, "group %s never received %v and %d more acknowledged records of the partition",
 				group, h.partitions[p].acked[first], missing-1)
 		}
 	}

@@ -115,9 +115,9 @@ func (t *Transactions) Check(input, copies map[Partition][]Entry) []Violation {
 		case x.outcome == Aborted:
 			violate(AbortedRead, committed[there[0]].Partition, committed[there[0]].offset, "%v belongs to an aborted transaction", there[0])
 		case len(there) == 0:
-			violate(Lost, Partition{}, 0, "nothing is left of a committed transaction, which began with %v", x.values[0])
+			violate(Lost, Partition{}, 0, "all records of the committed transaction that began with %v are missing", x.values[0])
 		default:
-			violate(Torn, committed[there[0]].Partition, committed[there[0]].offset, "of a transaction with %d records only %d are committed", len(x.values), len(there))
+			violate(Torn, committed[there[0]].Partition, committed[there[0]].offset, "a transaction has %d records, but only %d are committed", len(x.values), len(there))
 		}
 	}
 	for _, p := range sortedPartitions(copies) {

@@ -66,7 +66,7 @@ func ask[R kmsg.Response](p *peer, req kmsg.Request) (resp R, err error) {
 		return resp, err
 	}
 	if got := int32(binary.BigEndian.Uint32(head[4:])); got != p.corr {
-		return resp, fmt.Errorf("answer %d to request %d", got, p.corr)
+		return resp, fmt.Errorf("response has correlation ID %d, expected %d", got, p.corr)
 	}
 	resp = req.ResponseKind().(R)
 	if resp.IsFlexible() && resp.Key() != int16(kmsg.ApiVersions) {

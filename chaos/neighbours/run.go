@@ -55,7 +55,7 @@ func (h Held) asBefore(before Held) error {
 	var errs []error
 	still := func(what string, now, limit int64) {
 		if now > limit {
-			errs = append(errs, fmt.Errorf("%d %s are left, %d may be", now, what, limit))
+			errs = append(errs, fmt.Errorf("%d %s remain; the limit is %d", now, what, limit))
 		}
 	}
 	still("connections", int64(h.Connections), int64(before.Connections))
@@ -105,7 +105,7 @@ func Run(ctx context.Context, opts Options) (r Report, err error) {
 	}
 	r.Waits, err = n.crowd(ctx, &opts)
 	r.Peak = machine.PeakRSS(n.pid)
-	opts.Log("clients have gone: at most %d MiB, longest waits %v", r.Peak>>20, r.Waits)
+	opts.Log("clients disconnected: peak memory %d MiB, longest waits %v", r.Peak>>20, r.Waits)
 	if err != nil {
 		return r, err
 	}

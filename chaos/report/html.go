@@ -333,7 +333,7 @@ func (c *charts) leaders() string {
 			for node, id := range c.r.Nodes {
 				bar(l.By[id], nodeColor(node), fmt.Sprintf("node %d", id))
 			}
-			bar(l.None, "--line", "none known")
+			bar(l.None, "--line", "no leader known")
 		}
 	})
 }

@@ -21,10 +21,10 @@ func (r *Report) Text(w io.Writer) {
 		verdict = "FAILED"
 	}
 	text.Fprintf(w, "%s  %s  seed %d  %v\n", verdict, r.Scenario.Name, r.Seed, seconds(r.Took).Round(100*time.Millisecond))
-	text.Fprintf(w, "  records   %d acknowledged, %d in the logs (read %d times), %d given to consumers, %d commits\n",
+	text.Fprintf(w, "  records   %d acknowledged, %d in the logs (read %d times), %d consumed, %d commits\n",
 		r.Counts.Acked, r.Read, r.Reads, r.Counts.Polled, r.Counts.Commits)
 	if r.Counts.Failed > 0 {
-		text.Fprintf(w, "  failed    %d records were reported as failed, %d of them were written all the same (allowed)\n", r.Counts.Failed, r.Maybe)
+		text.Fprintf(w, "  failed    %d records were reported as failed; %d of them were written anyway, which is allowed\n", r.Counts.Failed, r.Maybe)
 	}
 	if k := r.Keyed; k != nil {
 		text.Fprintf(w, "  keyed     %d records, %d removed by compaction (%d expired tombstones), %d trims; %d replica reads and %d backups checked\n",
@@ -33,9 +33,9 @@ func (r *Report) Text(w io.Writer) {
 	text.Fprintf(w, "  faults    %s\n", r.faultsText())
 	text.Fprintf(w, "  gaps      partitions not writable: median %v, p99 %v, longest %v (%s)\n",
 		ms(r.Gaps.Median), ms(r.Gaps.P99), ms(r.Gaps.Longest), r.Gaps.Where)
-	text.Fprintf(w, "  recovery  %v after the last fault was healed\n", ms(r.Recovered))
+	text.Fprintf(w, "  recovery  %v after the last fault ended\n", ms(r.Recovered))
 	if r.Limited {
-		fmt.Fprintln(w, "  note      the producers stopped early: the checker has room for no more records")
+		fmt.Fprintln(w, "  note      the producers stopped early: the checker reached its record limit")
 	}
 	if len(r.Violations) > 0 {
 		text.Fprintf(w, "  %d violations\n", len(r.Violations))

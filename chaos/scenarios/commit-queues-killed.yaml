@@ -1,7 +1,7 @@
 name: commit-queues-killed
 breaks: >-
-  The actors that commit for a shard panic with appends on their way. Each append is
-  answered with what became of it, or with an error that says that this is unknown.
+  Commit queue actors panic with appends in flight. Every append returns its outcome, or an error
+  that says the outcome is unknown.
 faults:
   - {fault: kill, target: commit, node: all, every: 5s}
   - {fault: restart, target: commit, every: 2s, count: 5}

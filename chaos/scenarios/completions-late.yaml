@@ -1,7 +1,7 @@
 name: completions-late
 breaks: >-
-  Timers and completions reach their actors late. A lost wake-up would show as a
-  request that nobody answers.
+  Timers and completions reach their actors late. A lost wake-up would show as a request without a
+  response.
 faults:
   - {fault: delay, target: commit, class: reliable, delay: 200ms, every: 4s, for: 1s..3s}
   - {fault: delay, target: coordinator, class: reliable, delay: 300ms, every: 5s, for: 1s..3s}

@@ -1,7 +1,7 @@
 name: connections-killed-and-slow
 breaks: >-
-  Client connections end in the middle of requests and are slow. Answers come in the
-  order of requests, and repeated batches are recognized.
+  Client connections are closed mid-request or slowed down. Responses keep the order of requests,
+  and retried batches are deduplicated.
 faults:
   - {fault: kill, target: connection, probability: 0.02, count: 1000, node: all, every: 3s, for: 1s..2s}
   - {fault: slow, target: connection, delay: 100ms, probability: 0.2, every: 4s, for: 1s..3s}

@@ -1,7 +1,7 @@
 name: coordinators-killed
 breaks: >-
-  Group coordinators panic and restart while members come and go. Committed offsets
-  never go back, and no record is passed over.
+  Group coordinators panic and restart while members join and leave. Committed offsets never
+  decrease, and no record is skipped.
 duration: 25s
 load: {consumers: 4, churn: 6s, transactions: 2}
 faults:

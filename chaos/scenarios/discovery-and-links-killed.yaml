@@ -1,7 +1,7 @@
 name: discovery-and-links-killed
 breaks: >-
-  The actors that find other nodes and keep connections to them panic and restart.
-  Gossip is a hint, and a link that is made anew loses no promise.
+  The discovery and peer link actors panic and restart. Gossip is only a hint, and a reconnected
+  link breaks no guarantee.
 faults:
   - {fault: kill, target: discovery, node: all, every: 3s}
   - {fault: kill, target: link, every: 2s, count: 3}

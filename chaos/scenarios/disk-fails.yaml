@@ -1,7 +1,7 @@
 name: disk-fails
 breaks: >-
-  A write or fsync of the log fails. The node trusts its disk no more, acknowledges
-  nothing and ends itself; the others take over, and it is started again.
+  A write or fsync of the WAL fails. The node acknowledges nothing more and exits. The other nodes
+  take over, and it is restarted.
 duration: 25s
 faults:
   - {fault: error, target: disk/wal, every: 14s, for: 2s..4s}

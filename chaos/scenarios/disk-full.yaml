@@ -1,7 +1,7 @@
 name: disk-full
 breaks: >-
-  The disk says that it has no room, on one node and then on all. Records are refused
-  with a reason, reads go on, and service resumes by itself.
+  The disk reports that it is full, first on one node and then on all. Writes are rejected with a
+  reason, reads continue, and writes resume automatically.
 duration: 30s
 faults:
   - {fault: full, target: disk, node: leader, first: 5s, for: 6s}

@@ -1,7 +1,7 @@
 name: disk-slow-fsync
 breaks: >-
-  Making writes durable takes 300 ms on one node, and then on all. Nothing is
-  acknowledged before it is durable, and elections do not storm.
+  Fsync takes 300 ms on one node, and later 100 ms on all. Nothing is acknowledged before it is
+  durable, and there is no election storm.
 duration: 25s
 faults:
   - {fault: slow-fsync, target: disk, delay: 300ms, node: leader, every: 7s, for: 2s..4s}

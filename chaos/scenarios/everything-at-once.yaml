@@ -1,7 +1,7 @@
 name: everything-at-once
 breaks: >-
-  Nodes are killed and paused, links are lossy and slow, disks are slow, actors panic
-  and stand still, clocks jump, leaders move, members and topics come and go.
+  Nodes are killed and paused, links are lossy and slow, disks are slow, actors panic and stall,
+  clocks jump, leaders move, and group members and topics come and go.
 duration: 60s
 topics: {orders: 6, single: 1, many: 12}
 load: {consumers: 4, churn: 8s, admin: true, transactions: 2}

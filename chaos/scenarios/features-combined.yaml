@@ -1,8 +1,9 @@
 name: features-combined
 breaks: >-
-  Topics with random configurations are compacted, trimmed and written in transactions, while nodes
-  are away, receive snapshots, repair segments and are replaced by /ready alone, partitions move, and
-  backups are restored. Every replica and every backup is a valid compaction of the one history.
+  Topics with random configurations are compacted, trimmed and written in transactions. Meanwhile
+  nodes are down, receive snapshots, repair segments and are replaced based on /ready alone,
+  partitions move, and backups are restored. Every replica and every backup is a valid compaction
+  of the same history.
 duration: 2m
 topics: {orders: 2}
 flags: [
@@ -16,7 +17,7 @@ faults:
   - {fault: kill, every: 35s, for: 1s..45s} # long enough for a tombstone to expire
   - {fault: kill, every: 25s, for: 100ms..2s}
   - {fault: stop, every: 90s, for: 1s..45s}
-  - {fault: move, every: 3s, for: 100ms} # rejected while a node is away
+  - {fault: move, every: 3s, for: 100ms} # rejected while a node is down
   - {fault: transfer, every: 10s, for: 100ms}
   - {fault: corrupt, every: 20s, for: 100ms}
   - {fault: backup, first: 30s, every: 60s, for: 100ms}

@@ -1,7 +1,7 @@
 name: five-nodes-two-killed
 breaks: >-
-  Two of five nodes are dead at a time. The others have the majority of the metadata,
-  and a partition whose two replicas are both gone waits for one of them.
+  Two of five nodes are down at a time. The other three keep the metadata quorum. A partition that
+  has lost two replicas waits for one of them to return.
 nodes: 5
 duration: 25s
 faults:

@@ -1,7 +1,7 @@
 name: follower-killed
 breaks: >-
-  Replicas that do not lead die with kill -9 and come back behind. Producers notice
-  nothing, and what the replicas missed is given to them.
+  Followers are killed with SIGKILL and restart with lag. Producers see no error, and the
+  followers catch up.
 limits: {unrefused: true}
 faults:
   - {fault: kill, node: follower, every: 5s, for: 2s..4s, outlived: true}

@@ -1,7 +1,7 @@
 name: group-members-churn
 breaks: >-
-  Members join and leave a group all the time while its coordinator's node is killed.
-  Each record is given to somebody, and nobody skips.
+  Members constantly join and leave a consumer group while nodes that lead partitions are killed.
+  Every record is delivered to a member, and no member skips a record.
 duration: 25s
 load: {consumers: 4, churn: 8s}
 faults:

@@ -1,7 +1,7 @@
 name: keys-exchanged
 breaks: >-
-  The certificates and gossip keys of a locked cluster are exchanged for new ones again and again,
-  step by step, and nodes die meanwhile. Clients notice nothing of the exchange.
+  The certificates and gossip keys of a secured cluster are rotated repeatedly, step by step,
+  while nodes are killed. The rotation causes no client errors.
 duration: 30s
 locked: true
 limits: {unrefused: true}

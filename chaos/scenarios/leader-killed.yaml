@@ -1,7 +1,7 @@
 name: leader-killed
 breaks: >-
-  Nodes that lead partitions die with kill -9 while producers wait for answers.
-  Nothing acknowledged is lost, nothing idempotent is repeated.
+  Partition leaders are killed with SIGKILL while producers wait for acknowledgements. No
+  acknowledged record is lost, and idempotent producers cause no duplicates.
 duration: 20s
 limits: {unrefused: true}
 faults:

@@ -1,7 +1,7 @@
 name: leaders-moved
 breaks: >-
-  Leadership of shards is moved around all the time. A run that is interrupted by a
-  transfer refuses all behind it, and high watermarks never go back.
+  Shard leadership is transferred constantly. If a transfer interrupts a run of appends, all later
+  appends of that run are rejected. High watermarks never decrease.
 load: {transactions: 2}
 faults:
   - {fault: transfer, every: 700ms, for: 100ms}

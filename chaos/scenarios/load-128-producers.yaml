@@ -1,7 +1,7 @@
 name: load-128-producers
 breaks: >-
-  A hundred and twenty-eight producers at once, while a leader is killed and another
-  one pauses. The load that showed nothing but deadlocks elsewhere.
+  128 producers write concurrently while one leader is killed and another is paused. Nothing
+  deadlocks.
 duration: 25s
 topics: {orders: 24}
 load: {producers: 80, synchronous: 40, plain: 4, once: 4, rate: 30, consumers: 4}

@@ -1,7 +1,7 @@
 name: load-64-producers
 breaks: >-
-  Sixty-four producers at once, while leaders move and commit queues restart. Back
-  pressure makes them wait; it never loses what it turned away.
+  64 producers write concurrently while leaders move and commit queues restart. Backpressure makes
+  them wait and loses no record.
 topics: {orders: 12}
 load: {producers: 40, synchronous: 16, plain: 4, once: 4, rate: 50, consumers: 3}
 faults:

@@ -1,7 +1,7 @@
 name: machines-cut-off
 breaks: >-
-  A leader's machine and the others lose each other's packets, and clients reach both
-  sides. What it still answers holds, and the others carry on without it.
+  A network partition isolates a leader from the other nodes, while clients reach both sides. Its
+  responses remain valid, and the other nodes continue without it.
 duration: 30s
 limits: {unrefused: true}
 faults:

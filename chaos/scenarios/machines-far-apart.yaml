@@ -1,7 +1,7 @@
 name: machines-far-apart
 breaks: >-
-  What each machine sends takes 200 ms, also to clients, and one packet in twenty is lost:
-  more than a heartbeat expects. The cluster is slow and loses nothing.
+  All packets from each node, including those to clients, are delayed by 200 ms, and 5% are lost.
+  That is worse than heartbeats expect. The cluster is slow but loses nothing.
 duration: 30s
 limits: {unrefused: true}
 faults:

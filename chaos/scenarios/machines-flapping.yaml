@@ -1,7 +1,7 @@
 name: machines-flapping
 breaks: >-
-  A machine is cut off and back again and again, for times around those that an election
-  takes. Nothing is lost, and the cluster settles once it ends.
+  A node is repeatedly isolated and reconnected, for about as long as an election takes. Nothing
+  is lost, and the cluster stabilizes afterwards.
 duration: 25s
 limits: {unrefused: true}
 faults:

@@ -1,7 +1,7 @@
 name: machines-heard-one-way
 breaks: >-
-  A leader's machine sends to others and hears nothing, or hears them and is not heard. At
-  most one leader acknowledges per epoch, and the others carry on.
+  A leader can send to the other nodes but not receive, or receive but not send. At most one
+  leader acknowledges per epoch, and the other nodes continue.
 duration: 30s
 limits: {unrefused: true}
 faults:

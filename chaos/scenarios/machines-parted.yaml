@@ -1,7 +1,6 @@
 name: machines-parted
 breaks: >-
-  Two machines do not hear each other, while a third one hears both. Partitions stay
-  writable.
+  Two nodes cannot reach each other, while the third reaches both. Partitions stay writable.
 duration: 25s
 limits: {unrefused: true}
 faults:

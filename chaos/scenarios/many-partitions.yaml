@@ -1,7 +1,7 @@
 name: many-partitions
 breaks: >-
-  A thousand partitions, of which every one has its leader on a node that is killed at
-  some time. Failover is one election for hundreds of partitions.
+  The leaders of a topic with 1,000 partitions are killed in turn. One election fails over
+  hundreds of partitions.
 duration: 25s
 topics: {orders: 1000}
 load: {producers: 6, rate: 400, consumers: 2}

@@ -1,7 +1,7 @@
 name: metadata-stalled
 breaks: >-
-  The actors of the metadata stand still, panic and restart while topics are created
-  and deleted. Every answer is true, and no two nodes disagree in the end.
+  The metadata actors stall, panic and restart while topics are created and deleted. Every
+  response is correct, and all nodes agree at the end.
 load: {admin: true}
 faults:
   - {fault: stall, target: metadata, node: controller, every: 4s, for: 500ms..2s}

@@ -1,7 +1,7 @@
 name: moves-interrupted
 breaks: >-
-  Partitions move between shards all the time, some moves are given up, and the nodes that
-  drive them or have what moves are killed. All moves end, and each partition is whole.
+  Partitions move between shards constantly, some moves are canceled, and the nodes involved are
+  killed. Every move ends, and no partition loses a record.
 duration: 25s
 topics: {single: 1, few: 3, many: 8}
 limits: {unrefused: true}

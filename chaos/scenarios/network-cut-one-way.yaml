@@ -1,7 +1,7 @@
 name: network-cut-one-way
 breaks: >-
-  A node still sends and hears nothing, or hears and cannot send. At most one leader
-  acknowledges per epoch, and the cluster heals by itself.
+  A node's peer links are cut in one direction. At most one leader acknowledges per epoch, and the
+  cluster recovers automatically.
 duration: 30s
 faults:
   - {fault: cut, target: link/*, direction: in, every: 10s, for: 2s..5s}

@@ -1,7 +1,7 @@
 name: network-delay-200ms
 breaks: >-
-  Everything that nodes send each other arrives 200 ms later, on one node and then on
-  all of them. The cluster is slow and works.
+  Peer traffic takes 200 ms longer, first for one node and then for all. The cluster is slow but
+  keeps working.
 duration: 30s
 faults:
   - {fault: delay, target: link/*, delay: 100ms, first: 4s, for: 8s}

@@ -1,6 +1,6 @@
 name: network-duplicates-and-reorders
 breaks: >-
-  Frames arrive twice and overtake each other. Raft must not care.
+  Frames between nodes are duplicated and reordered. Raft must tolerate both.
 duration: 25s
 faults:
   - {fault: duplicate, target: link/*, probability: 0.2, node: all, first: 2s, for: 20s}

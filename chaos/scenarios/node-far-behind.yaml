@@ -1,7 +1,7 @@
 name: node-far-behind
 breaks: >-
-  A node is away while many records are written at full speed, and catches up while the
-  producers go on. Then another one dies: the one that came back has to serve.
+  A node is down while records are written at full speed, and catches up under load. Then another
+  node is killed, so the first must serve.
 duration: 30s
 topics: {orders: 12}
 flags: [--checkpoint-interval, 2s, --tail-bytes, 8MiB]

@@ -1,7 +1,7 @@
 name: node-killed-while-starting
 breaks: >-
-  A cluster of one that writes checkpoints all the time is killed again and again, also while
-  it still recovers, and stopped now and then. What it acknowledged is there, once.
+  A single node that checkpoints constantly is killed repeatedly, including during recovery, and
+  sometimes stopped. Every acknowledged record is present exactly once.
 nodes: 1
 duration: 30s
 topics: {single: 1, few: 3, many: 8}

@@ -1,7 +1,7 @@
 name: nodes-exchanged
 breaks: >-
-  Two nodes join a loaded cluster, two of the old ones go for good, and everything is made
-  even. No record is refused meanwhile.
+  Two nodes join a cluster under load, two of the original nodes are removed, and the cluster is
+  rebalanced. No record is rejected.
 duration: 40s
 topics: {orders: 6, many: 24}
 load: {producers: 3, synchronous: 1, plain: 0, once: 0, rate: 1000, record-bytes: 1000, patient: true}

@@ -1,6 +1,6 @@
 name: nodes-join
 breaks: >-
-  New nodes join a loaded cluster, and leaders are killed while it grows.
+  New nodes join a cluster under load while leaders are killed.
 duration: 25s
 limits: {down: 1}
 faults:

@@ -1,8 +1,8 @@
 name: nodes-replaced-by-readiness
 breaks: >-
-  An orchestrator replaces each node by one with an empty disk and new peer addresses. Like a
-  StatefulSet, it stops the next node as soon as all return 200 at /ready. Snapshots are slow, so a
-  node that is ready too early costs records. Nothing that was acknowledged is lost.
+  An orchestrator replaces each node with one that has an empty disk and new peer addresses. Like
+  a StatefulSet, it stops the next node as soon as all return 200 at /ready. Snapshots are slow,
+  so a node that reports ready too early causes data loss. No acknowledged record is lost.
 duration: 90s
 topics: {orders: 3}
 flags: [--checkpoint-interval, 1s, --retain-log-bytes, 32KiB, --snapshot-bytes-per-second, 512KiB, --offsets-partitions, 4]

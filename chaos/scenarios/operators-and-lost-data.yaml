@@ -1,8 +1,9 @@
 name: operators-and-lost-data
 breaks: >-
-  Nodes join, are drained, replaced and restarted, partitions move, and meanwhile nodes die, lose their logs
-  and disks or come back with old data, clocks are wrong, disks are slow or full and links are cut. Nothing
-  that was acknowledged is lost, every node comes back, and the doctor finds nothing when all is over.
+  Nodes join and are drained, replaced and restarted, and partitions move. Meanwhile nodes are
+  killed, lose their WAL or disk or return with outdated data, clocks jump, disks are slow or
+  full, and links are cut. No acknowledged record is lost, every node recovers, and the doctor has
+  no findings at the end.
 duration: 1h
 topics: {orders: 6, single: 1, many: 12}
 flags: [--memory, 512MiB]

@@ -1,7 +1,7 @@
 name: partitions-killed-and-slow
 breaks: >-
-  Partition actors panic, restart, stand still and are slow. Order within a partition
-  holds, and no append is lost between the old instance and the new one.
+  Partition actors panic, restart, stall and slow down. Order within a partition is preserved, and
+  no append is lost across a restart.
 faults:
   - {fault: kill, target: partition, node: all, every: 4s}
   - {fault: restart, target: partition/*/*, every: 1s, count: 10}

@@ -1,7 +1,7 @@
 name: rolling-restart
 breaks: >-
-  Nodes are stopped in order and started again, one after the other. Leaders are given
-  away before: partitions stay writable all the time but for moments, and no client is refused.
+  Nodes are shut down gracefully and restarted one at a time. They transfer leadership first, so
+  partitions are unwritable only briefly and no record is rejected.
 duration: 25s
 load: {patient: true, once: 0}
 limits: {unavailable: 10s, unrefused: true}

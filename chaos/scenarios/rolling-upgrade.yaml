@@ -1,8 +1,9 @@
 name: rolling-upgrade
 breaks: >-
-  An orchestrator restarts the nodes by /ready alone, under producers, a group and transactions. With
-  --upgrade-from they start on an older binary, run in mixed versions, and have their feature level
-  raised at the end. Later restarts read what both versions wrote. Nothing that was acknowledged is lost.
+  An orchestrator restarts the nodes based on /ready alone, under producers, a consumer group and
+  transactions. With --upgrade-from the nodes start on an older binary and run in mixed versions
+  until the feature level is raised. Later restarts read what both versions wrote. No acknowledged
+  record is lost.
 duration: 150s
 flags: [--checkpoint-interval, 5s, --retain-log-bytes, 1MiB, --shutdown-timeout, 2m]
 load: {transactions: 2, producers: 2, synchronous: 1, rate: 100, admin: true}

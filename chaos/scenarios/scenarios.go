@@ -45,7 +45,7 @@ func Source(name string) ([]byte, error) {
 	if err == nil {
 		return raw, nil
 	}
-	err = fmt.Errorf("there is no scenario %q, and no such file; 'chronik chaos scenarios' lists them", name)
+	err = fmt.Errorf("there is no scenario %q and no file of that name; 'chronik chaos scenarios' lists the built-in scenarios", name)
 	if near := text.Nearest(name, Names()); near != "" {
 		err = fmt.Errorf("%w; did you mean %s?", err, near)
 	}

@@ -1,7 +1,7 @@
 name: single-node-killed
 breaks: >-
-  A cluster of one dies with kill -9 again and again. All that it ever acknowledged is
-  on its disk.
+  A single-node cluster is killed with SIGKILL repeatedly. Every acknowledged record is on its
+  disk.
 nodes: 1
 faults:
   - {fault: kill, node: all, first: 3s, every: 4s, for: 100ms..1s}

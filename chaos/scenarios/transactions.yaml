@@ -1,8 +1,8 @@
 name: transactions
 breaks: >-
-  Nodes that coordinate transactions or lead their partitions are killed, partitions move and
-  leaders change, while transactions are open and clients forget them. Each transaction is
-  committed as a whole or not at all, what is committed is copied once, and none holds back readers.
+  Transaction coordinators and partition leaders are killed, partitions move and leaders change,
+  while transactions are open and clients abandon some. Every transaction is atomic, committed
+  records are copied exactly once, and no transaction keeps blocking consumers.
 duration: 60s
 load: {transactions: 3, producers: 1, synchronous: 1, plain: 0, once: 0}
 faults:

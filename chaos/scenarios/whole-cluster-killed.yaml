@@ -1,7 +1,7 @@
 name: whole-cluster-killed
 breaks: >-
-  All nodes die at once with kill -9 and start again. Recovery is the only way to
-  build state: nothing acknowledged is missing, offsets are as before.
+  All nodes are killed with SIGKILL at the same time and restarted, so all state comes from disk.
+  No acknowledged record is missing, and offsets are unchanged.
 duration: 24s
 load: {admin: true, transactions: 2}
 faults:

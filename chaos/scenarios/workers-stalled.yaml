@@ -1,7 +1,7 @@
 name: workers-stalled
 breaks: >-
-  Actors block the workers that run them, as a forgotten lock or a slow call would.
-  Other actors get on, because a blocked worker is replaced.
+  Actors block their worker goroutines, as a held lock or a slow call would. Other actors keep
+  running because a blocked worker is replaced.
 faults:
   - {fault: worker-stall, target: checkpointer, node: all, every: 4s, for: 1s..3s}
   - {fault: worker-stall, target: commit, every: 3s, for: 200ms..1s, count: 4}

@@ -31,11 +31,11 @@ import (
 
 func main() {
 	o := options{out: os.Stdout}
-	flag.DurationVar(&o.total, "for", 24*time.Hour, "how long the soak lasts, earlier parts of it included")
-	flag.DurationVar(&o.length, "report", time.Hour, "length of a round, after which a line of figures is printed")
-	flag.StringVar(&o.dir, "dir", "soak-run", "directory for the nodes' data and the report; one that is there is gone on with")
-	flag.StringVar(&o.binary, "binary", "", "chronik binary (default: one that is built)")
-	flag.BoolVar(&o.verbose, "v", false, "tell what happens in the rounds")
+	flag.DurationVar(&o.total, "for", 24*time.Hour, "total duration, including the rounds before an interruption")
+	flag.DurationVar(&o.length, "report", time.Hour, "length of a round, which ends with one line of statistics")
+	flag.StringVar(&o.dir, "dir", "soak-run", "directory for the nodes' data and the report; a soak test found there is resumed")
+	flag.StringVar(&o.binary, "binary", "", "chronik binary (default: build it)")
+	flag.BoolVar(&o.verbose, "v", false, "log the events of each round")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, o)
@@ -73,7 +73,7 @@ func run(ctx context.Context, o options) error {
 		return err
 	}
 	if len(rec.Rounds) > 0 {
-		fmt.Fprintf(o.out, "going on after %s and %v\n", plural(len(rec.Rounds), "round"), rec.spent().Round(time.Second))
+		fmt.Fprintf(o.out, "resuming after %s and %v\n", plural(len(rec.Rounds), "round"), rec.spent().Round(time.Second))
 	}
 	s := &soak{options: o, rec: rec}
 	if err := s.run(ctx); err != nil {

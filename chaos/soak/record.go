@@ -50,7 +50,7 @@ func load(dir string) (*record, error) {
 		err = json.Unmarshal(raw, rec)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("report of the earlier part: %w", err)
+		return nil, fmt.Errorf("read the report of the earlier rounds: %w", err)
 	}
 	return rec, nil
 }
@@ -118,7 +118,7 @@ func (r *record) verdict(w io.Writer) error {
 		}
 	}
 	if most < leastSamples {
-		fmt.Fprintf(w, "no node lived for %d rounds, which it takes to judge leaks\n", leastSamples)
+		fmt.Fprintf(w, "no node lived for %d rounds, the minimum for leak detection\n", leastSamples)
 	}
 	if len(found) > 0 {
 		return fmt.Errorf("%s in %v found:\n  %s", plural(len(found), "problem"), r.spent().Round(time.Second), strings.Join(found, "\n  "))

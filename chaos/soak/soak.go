@@ -60,7 +60,7 @@ func (s *soak) run(ctx context.Context) (err error) {
 		n := round{Life: life, Began: time.Now(), Seed: uint64(time.Now().UnixNano()), Violations: []string{}, Nodes: make(map[string]figures)}
 		if err := s.round(ctx, &n); err != nil {
 			if ctx.Err() != nil {
-				return fmt.Errorf("interrupted after %v; the same command goes on from there", s.rec.spent().Round(time.Second))
+				return fmt.Errorf("interrupted after %v; run the same command to resume", s.rec.spent().Round(time.Second))
 			}
 			return fmt.Errorf("round %d: %w\n%s", len(s.rec.Rounds)+1, err, s.c.Logs())
 		}

@@ -1,8 +1,8 @@
 name: soak
 breaks: >-
-  Actors panic and stand still, links are lossy, slow and cut, disks are slow, leaders
-  move, members and topics come and go, and one node dies now and then. Nothing that
-  was acknowledged is lost, and nothing piles up.
+  Actors panic and stall, links are lossy, slow and cut, disks are slow, leaders move, group
+  members and topics come and go, and one node is killed periodically. No acknowledged record
+  is lost, and no resource leaks.
 load: {consumers: 4, churn: 20s, admin: true}
 limits: {recover: 90s, unavailable: 45s}
 faults:

@@ -26,7 +26,7 @@ func TestSoakGoesOn(t *testing.T) {
 	o.binary = filepath.Join(o.dir, "chronik") // as it was built
 
 	require.NoError(t, run(t.Context(), o), "%s", &out)
-	require.Contains(t, out.String(), "going on after 1 round")
+	require.Contains(t, out.String(), "resuming after 1 round")
 	again, err := load(o.dir)
 	require.NoError(t, err)
 	require.Equal(t, rec, again, "the time is over: nothing is left to do")

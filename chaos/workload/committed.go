@@ -63,7 +63,7 @@ func (t *Target) ReadCommitted(ctx context.Context) (map[history.Partition][]his
 	for left > 0 {
 		fetches := cl.PollFetches(ctx)
 		if err := errors.Join(ctx.Err(), fetches.Err()); err != nil {
-			return nil, fmt.Errorf("the committed records of %d partitions are not read to their ends: %w", left, err)
+			return nil, fmt.Errorf("the committed records of %d partitions were not fully read: %w", left, err)
 		}
 		for _, rec := range fetches.Records() {
 			p := history.Partition{Topic: rec.Topic, Index: rec.Partition}

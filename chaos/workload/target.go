@@ -106,7 +106,7 @@ func (t *Target) Ends(ctx context.Context, cl *kgo.Client) (map[history.Partitio
 		ends[history.Partition{Topic: o.Topic, Index: o.Partition}] = o.Offset
 	})
 	if len(ends) != len(t.Partitions()) {
-		return nil, fmt.Errorf("end offsets of %d partitions, there are %d", len(ends), len(t.Partitions()))
+		return nil, fmt.Errorf("got the end offsets of %d partitions, expected %d", len(ends), len(t.Partitions()))
 	}
 	return ends, nil
 }

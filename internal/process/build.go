@@ -23,7 +23,7 @@ func Build(ctx context.Context, dir string) (string, error) {
 	cmd.Stderr = &log
 	out, err := cmd.Output()
 	if err != nil {
-		return "", fmt.Errorf("build the program: %w\n%s", err, log.String())
+		return "", fmt.Errorf("build chronik: %w\n%s", err, log.String())
 	}
 	cached, binary := strings.TrimSpace(string(out)), filepath.Join(dir, "chronik")
 	if err := os.Remove(binary); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -32,7 +32,7 @@ func Build(ctx context.Context, dir string) (string, error) {
 	// A copy outlives a cleaning of the cache, and nobody writes to it: another go command may have
 	// the cached file open, which could not be run then. Nor may this process have: it starts others.
 	if out, err := exec.CommandContext(ctx, "cp", cached, binary).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("copy the program: %w\n%s", err, out)
+		return "", fmt.Errorf("copy the chronik binary: %w\n%s", err, out)
 	}
 	return binary, nil
 }

@@ -141,7 +141,7 @@ func (n *Node) Ended() error {
 	if err == nil {
 		err = errors.New("exit status 0")
 	}
-	return fmt.Errorf("the node ended by itself: %w\n%s", err, n.log.String())
+	return fmt.Errorf("the node exited unexpectedly: %w\n%s", err, n.log.String())
 }
 
 // Kill ends the process with SIGKILL and waits until it is gone. It fails if
@@ -174,11 +174,11 @@ func (n *Node) Stop(ctx context.Context) error {
 	select {
 	case <-n.exited:
 		if n.err != nil && (n.isReady() || !n.endedBy(syscall.SIGTERM)) { // it may not have listened to signals yet
-			return fmt.Errorf("clean stop: %w\n%s", n.err, n.log.String())
+			return fmt.Errorf("graceful shutdown: %w\n%s", n.err, n.log.String())
 		}
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("clean stop: %w\n%s", ctx.Err(), n.log.String())
+		return fmt.Errorf("graceful shutdown: %w\n%s", ctx.Err(), n.log.String())
 	}
 }
 

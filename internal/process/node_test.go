@@ -47,7 +47,7 @@ func TestReadyKillAndFacts(t *testing.T) {
 	require.NoError(t, n.Kill())
 	require.Contains(t, n.Log(), "arguments: start --log-format json --kafka-addr x", "the log is whole once the process is gone")
 	require.False(t, n.Running())
-	require.ErrorContains(t, n.Kill(), "ended by itself")
+	require.ErrorContains(t, n.Kill(), "exited unexpectedly")
 }
 
 // Goal: a node has a group of its own, which no Ctrl-C in a terminal reaches, and ends with all of

@@ -26,15 +26,17 @@ import (
 // Command returns the bench command.
 func Command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "bench", Short: "Measure any Kafka broker, and verify what it did", GroupID: cli.GroupClient,
-		Long: `Measure any Kafka broker. Each workload creates a topic, verifies by reading back
-that every record is there once, in order, at its offset and with its content, and
-deletes the topic. A failed or lost record fails the run, and so does what cannot be
-measured honestly: a rate that was not reached, too few samples, a clock that was set.
+		Use: "bench", Short: "Benchmark any Kafka-compatible broker and verify the records", GroupID: cli.GroupClient,
+		Long: `Benchmark any Kafka-compatible broker. Each workload creates a topic, runs, reads the
+topic back and deletes it. The read-back verifies that every record is present once,
+in order, at its acknowledged offset and with its content.
 
-With --rate records are due at fixed times whether the server keeps up or not, and
-latency counts from then (no coordinated omission). Without, --concurrency records are
-kept under way, which shows the highest throughput.`,
+A failed or lost record fails the run. So does an unreliable measurement: a rate that
+was not reached, too few samples, or a step of the system clock.
+
+With --rate, records are scheduled at fixed times whether or not the broker keeps up,
+and latency counts from the scheduled time (no coordinated omission). Without --rate,
+--concurrency records are kept in flight, which measures maximum throughput.`,
 		Example: `  chronik bench produce --partitions 16 --record-size 1024 --duration 10s
   chronik bench end-to-end --rate 5000 --json
   chronik bench produce --server self --nodes 3 --html report.html
@@ -49,24 +51,24 @@ kept under way, which shows the highest throughput.`,
 }
 
 var benchWorkloads = []struct{ name, short, long string }{
-	{bench.Produce, "Write as fast as possible, or at a rate", "Write records, then read them back."},
-	{bench.Consume, "Read as fast as possible", "Write --preload records, then read them again and again. Latency is that of fetch\nrequests that brought records."},
-	{bench.EndToEnd, "Read at the tail what is written", "Write at --rate and read at the tail. Latency is from when a record was due to its\narrival at the consumer."},
-	{bench.Mixed, "Write while several consumers read everything", "Write at --rate while each of --consumers reads everything at the tail."},
-	{bench.ManyPartitions, "Write to 1,000 partitions in turn", "Write, each record to the next of many partitions."},
-	{bench.ManyClients, "Write with 64, 128 and 1,000 clients", "Write with many clients, each with --concurrency records of 256 bytes under way over\nall of them, at least one each. A sweep over --clients."},
-	{bench.CatchUp, "Write while a reader that is behind catches up", "Write at --rate alone, then beside readers of --preload records. Tells what the readers\ndo to the producers' latency."},
-	{bench.Failover, "Write while a node fails", "Write at --rate. After a third of the time the leader of partition 0 is broken: killed if\n--server started it, or by --fault-command, which finds its id in CHRONIK_NODE."},
-	{bench.PartitionSweep, "Write to 1 up to 10,000 partitions", "Write with each number of --partitions, each record to the next one."},
-	{bench.SizeSweep, "Write records of 64 bytes up to 256 KiB", "Write with each of the --record-size values."},
+	{bench.Produce, "Produce at maximum throughput or at a fixed rate", "Produce records, then read them back to verify them."},
+	{bench.Consume, "Consume at maximum throughput", "Produce --preload records, then consume them repeatedly. Latency is that of the fetch\nrequests that returned records."},
+	{bench.EndToEnd, "Measure latency from producer to consumer", "Produce at --rate and consume new records as they arrive. Latency counts from a record's\nscheduled send time to its arrival at the consumer."},
+	{bench.Mixed, "Produce while several consumers read every record", "Produce at --rate while each of --consumers reads every new record."},
+	{bench.ManyPartitions, "Produce to 1,000 partitions round-robin", "Produce to many partitions, sending each record to the next partition."},
+	{bench.ManyClients, "Produce with 64, 128 and 1,000 clients", "Produce 256-byte records once for each value of --clients. The clients share --concurrency\nrecords in flight, with at least one each."},
+	{bench.CatchUp, "Produce while a lagging consumer catches up", "Produce at --rate, first alone and then while consumers read a backlog of --preload records.\nThe result shows how those consumers affect produce latency."},
+	{bench.Failover, "Produce while a node fails", "Produce at --rate, and make the leader of partition 0 fail after a third of the duration.\nWith --server the node is killed. --fault-command runs a command instead, which gets the\nnode ID in the environment variable CHRONIK_NODE."},
+	{bench.PartitionSweep, "Produce to topics of 1 to 10,000 partitions", "Produce round-robin, once for each value of --partitions."},
+	{bench.SizeSweep, "Produce records of 64 bytes to 256 KiB", "Produce once for each value of --record-size."},
 }
 
 const benchJSONHelp = `
 
 --json prints an object with tool, label, started, machine, server, settings, notes and
-result (of a sweep: results, an array). A result holds records_per_second, mb_per_second,
+result (for a sweep: the array results). A result holds records_per_second, mb_per_second,
 latency_ms (p50, p90, p99, p999, max, mean, samples), percentiles, series, server_usage,
-client_usage, verified, and what its workload adds: reads, catch_up, failover.`
+client_usage, verified, and, depending on the workload, reads, catch_up or failover.`
 
 // benchFlags are those of all workloads.
 type benchFlags struct {
@@ -95,43 +97,43 @@ func newBenchWorkload(name, short, long string) *cobra.Command {
 	for _, s := range c.Sizes {
 		f.sizes = append(f.sizes, s.String())
 	}
-	fl.StringVar(&c.Topic, "topic", "", "existing topic to use (default: one is created and deleted)")
-	fl.StringArrayVar(&f.topicConfigs, "topic-config", nil, "config KEY=VALUE of the created topic, may be repeated")
+	fl.StringVar(&c.Topic, "topic", "", "existing topic to use (default: create a temporary topic)")
+	fl.StringArrayVar(&f.topicConfigs, "topic-config", nil, "`KEY=VALUE` setting of the created topic; repeatable")
 	fl.BoolVar(&c.Keep, "keep", false, "do not delete the topic afterwards")
-	fl.IntSliceVarP(&c.Partitions, "partitions", "p", c.Partitions, "partitions of the created topic")
-	fl.IntVarP(&c.ReplicationFactor, "replication-factor", "r", c.ReplicationFactor, "replicas of the created topic (-1: the broker's default)")
-	fl.StringArrayVarP(&f.sizes, "record-size", "s", f.sizes, "value size in bytes: N, uniform:A-B, normal:MEAN,DEV, lognormal:MEDIAN,SIGMA or mix:N@WEIGHT,...")
-	fl.IntSliceVar(&c.Clients, "clients", c.Clients, "producing clients, each with connections of its own")
+	fl.IntSliceVarP(&c.Partitions, "partitions", "p", c.Partitions, "`number` of partitions of the created topic; partition sweeps take a list")
+	fl.IntVarP(&c.ReplicationFactor, "replication-factor", "r", c.ReplicationFactor, "replication factor of the created topic; -1 leaves it to the broker")
+	fl.StringArrayVarP(&f.sizes, "record-size", "s", f.sizes, "value `size` in bytes: N, uniform:A-B, normal:MEAN,DEV, lognormal:MEDIAN,SIGMA or mix:N@WEIGHT,...")
+	fl.IntSliceVar(&c.Clients, "clients", c.Clients, "`number` of producers, each with its own connections; many-clients takes a list")
 	if c.Consumers > 0 {
-		fl.IntVar(&c.Consumers, "consumers", c.Consumers, "consuming clients")
-		fl.Int64Var(&c.Preload, "preload", c.Preload, "records that are written before the reading starts")
+		fl.IntVar(&c.Consumers, "consumers", c.Consumers, "number of consumers")
+		fl.Int64Var(&c.Preload, "preload", c.Preload, "number of records to produce before consuming starts")
 	}
-	fl.Float64Var(&c.Rate, "rate", c.Rate, "records per second over all clients; 0: as many as --concurrency allows")
-	fl.IntVarP(&c.Concurrency, "concurrency", "c", c.Concurrency, "records under way over all clients, at least one for each")
-	fl.StringVar(&c.Acks, "acks", c.Acks, "who must have stored a record: all, 1 or 0")
-	fl.BoolVar(&c.Idempotent, "idempotent", c.Idempotent, "let the broker drop duplicates of retries; only with --acks all")
-	fl.StringVarP(&c.Compression, "compression", "z", c.Compression, "none, gzip, snappy, lz4 or zstd")
-	fl.StringVar(&c.Keys, "keys", c.Keys, "sticky (a batch per partition, 64 KiB at most), round-robin, random, or keys: sequential:N, uniform:N, zipf:N")
-	fl.StringVar(&c.Payload, "payload", c.Payload, "content: random, text or zeros")
-	fl.DurationVar(&c.Linger, "linger", c.Linger, "how long a client waits to fill a batch")
-	fl.IntVar(&c.BatchBytes, "batch-bytes", c.BatchBytes, "largest batch")
-	fl.DurationVar(&c.WarmUp, "warm-up", c.WarmUp, "time before anything counts")
-	fl.DurationVarP(&c.Duration, "duration", "d", c.Duration, "how long is measured; 0: until --records")
-	fl.Int64Var(&c.Records, "records", 0, "records to measure at most (default: no limit)")
-	fl.DurationVar(&c.Timeout, "timeout", c.Timeout, "how long the server may do nothing before the run is given up")
-	fl.Uint64Var(&c.Seed, "seed", 0, "seed of sizes, keys and content (default: random)")
+	fl.Float64Var(&c.Rate, "rate", c.Rate, "total records per second; 0 sends as fast as --concurrency allows")
+	fl.IntVarP(&c.Concurrency, "concurrency", "c", c.Concurrency, "total records in flight, with at least one per producer")
+	fl.StringVar(&c.Acks, "acks", c.Acks, "the producers' acks setting: all, 1 or 0")
+	fl.BoolVar(&c.Idempotent, "idempotent", c.Idempotent, "use idempotent producers; requires --acks all")
+	fl.StringVarP(&c.Compression, "compression", "z", c.Compression, "compression codec: none, gzip, snappy, lz4 or zstd")
+	fl.StringVar(&c.Keys, "keys", c.Keys, "partitioning: sticky (one batch of up to 64 KiB per partition), round-robin or random; or N keys: sequential:N, uniform:N or zipf:N")
+	fl.StringVar(&c.Payload, "payload", c.Payload, "record content: random, text or zeros")
+	fl.DurationVar(&c.Linger, "linger", c.Linger, "how long a producer waits to fill a batch")
+	fl.IntVar(&c.BatchBytes, "batch-bytes", c.BatchBytes, "maximum batch size in bytes")
+	fl.DurationVar(&c.WarmUp, "warm-up", c.WarmUp, "how long to run before measuring")
+	fl.DurationVarP(&c.Duration, "duration", "d", c.Duration, "how long to measure; 0 runs until --records is reached")
+	fl.Int64Var(&c.Records, "records", 0, "maximum number of records to measure (default: unlimited)")
+	fl.DurationVar(&c.Timeout, "timeout", c.Timeout, "abort the run if the broker makes no progress for this long")
+	fl.Uint64Var(&c.Seed, "seed", 0, "random seed for sizes, keys and content (default: random)")
 	fl.StringVar(&c.Label, "label", "", "name of the run in comparisons")
-	fl.StringVar(&f.server, "server", "", "start this chronik binary for the run, 'self' for this one, instead of --bootstrap")
-	fl.StringArrayVar(&f.serverFlags, "server-flag", nil, "further flag for --server, such as --server-flag=--tail-bytes=1GiB, may be repeated")
-	fl.IntVar(&f.nodes, "nodes", 1, "nodes that --server starts: 1, 3 or 5")
-	fl.StringVar(&f.dir, "server-dir", "", "`directory` where nodes of --server keep their data (default: the temporary directory)")
-	fl.IntSliceVar(&f.pids, "pid", nil, "processes of the server on this machine (default: those that listen at its addresses)")
+	fl.StringVar(&f.server, "server", "", "chronik `binary` to start and measure instead of using --bootstrap; 'self' is this binary")
+	fl.StringArrayVar(&f.serverFlags, "server-flag", nil, "`flag` of 'chronik start' for the nodes of --server, as in --server-flag=--tail-bytes=1GiB; repeatable")
+	fl.IntVar(&f.nodes, "nodes", 1, "number of nodes that --server starts: 1, 3 or 5")
+	fl.StringVar(&f.dir, "server-dir", "", "`directory` for the data of the nodes that --server starts (default: the temporary directory)")
+	fl.IntSliceVar(&f.pids, "pid", nil, "`IDs` of the local broker processes whose CPU and memory to report (default: those listening on the brokers' addresses)")
 	if name == bench.Failover {
-		fl.StringVar(&f.fault, "fault-command", "", "shell command that breaks the node CHRONIK_NODE")
-		fl.StringVar(&f.heal, "heal-command", "", "shell command that mends it")
+		fl.StringVar(&f.fault, "fault-command", "", "shell `command` that makes a node fail; it gets the node ID in CHRONIK_NODE")
+		fl.StringVar(&f.heal, "heal-command", "", "shell `command` that restores the failed node")
 	}
-	fl.StringVar(&f.html, "html", "", "write a report with plots to this `file`")
-	fl.StringVarP(&f.out, "out", "o", "", "write the JSON to this `file`, too")
+	fl.StringVar(&f.html, "html", "", "write an HTML report with plots to this `file`")
+	fl.StringVarP(&f.out, "out", "o", "", "also write the JSON report to this `file`")
 	return cmd
 }
 
@@ -179,7 +181,7 @@ func (f *benchFlags) configure(cmd *cobra.Command) error {
 		f.cfg.TopicConfig[p.Key] = p.Value
 	}
 	if f.server != "" && (f.Bootstrap != "" || f.Access.Given()) {
-		return cli.Usagef("only one of --server and --bootstrap can be used, with what belongs to it")
+		return cli.Usagef("only one of --server and --bootstrap can be used; TLS and SASL flags apply only to --bootstrap")
 	}
 	if f.nodes != 1 && f.nodes != 3 && f.nodes != 5 {
 		return cli.Usagef("--nodes must be 1, 3 or 5, not %d", f.nodes)
@@ -363,9 +365,9 @@ func (p *benchProgress) end() {
 func newBenchReport() *cobra.Command {
 	var html string
 	cmd := &cobra.Command{
-		Use: "report FILE...", Short: "Compare the JSON of runs", Args: cli.Args(cobra.MinimumNArgs(1)),
-		Long: `Read reports that workloads wrote with --out or --json, print them as tables, and
-write a page that compares them in plots. The page needs no network.`,
+		Use: "report FILE...", Short: "Compare the JSON reports of benchmark runs", Args: cli.Args(cobra.MinimumNArgs(1)),
+		Long: `Print reports written with --out or --json as tables. With --html, also write a
+self-contained page that compares them in plots.`,
 		Example: `  chronik bench report before.json after.json --html compare.html`,
 		RunE: func(cmd *cobra.Command, files []string) error {
 			var all []*report.Report
@@ -384,7 +386,7 @@ write a page that compares them in plots. The page needs no network.`,
 			return writeFile(html, func(w io.Writer) error { return report.HTML(w, all) })
 		},
 	}
-	cmd.Flags().StringVar(&html, "html", "", "write a page with plots to this `file`")
+	cmd.Flags().StringVar(&html, "html", "", "write an HTML page with plots to this `file`")
 	return cmd
 }
 

@@ -24,13 +24,13 @@ const groupChaos = "chaos"
 // Command returns the chaos command.
 func Command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "chaos", Short: "Break nodes on purpose, and check that nothing is lost", GroupID: cli.GroupNode,
+		Use: "chaos", Short: "Inject faults and check that no data is lost", GroupID: cli.GroupNode,
 		Example: `  chronik chaos inject --target partition/orders/0 --fault stall --for 5s --seed 7
   chronik chaos status
   chronik chaos clear`,
 		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,
 	}
-	cmd.AddGroup(&cobra.Group{ID: groupChaos, Title: "Faults in a running node:"}, &cobra.Group{ID: groupRuns, Title: "Runs that are checked:"})
+	cmd.AddGroup(&cobra.Group{ID: groupChaos, Title: "Fault injection on a running node:"}, &cobra.Group{ID: groupRuns, Title: "Scenarios:"})
 	cmd.AddCommand(newChaosInject(), newChaosList(), newChaosClear(), newChaosStatus(), newChaosWake(),
 		newChaosRun(), newChaosScenarios(), newChaosShrink())
 	return cmd
@@ -44,29 +44,35 @@ func newChaosInject() *cobra.Command {
 	var last, delay, by time.Duration
 	cmd := &cobra.Command{
 		Use: "inject", Short: "Inject a fault into a running node", GroupID: groupChaos,
-		Long: `Inject a fault into a running node. It ends by itself when its time is over, or
-with 'chronik chaos clear'.
+		Long: `Inject a fault into a running node. The fault lasts for the time given by --for, or
+until 'chronik chaos clear' removes it.
 ` + chaosHelp + `
 
-Targets, and the faults that each can suffer:
-  an actor by its path     kill, restart, stall, slow, delay, worker-stall
-    partition/TOPIC/N, commit/SHARD (its commit queue), link/NODE, coordinator/N,
-    discovery, metadata, replicas, controller, membership, checkpointer, retention;
-    a first word alone is all of its kind, * and ? match, as in 'partition/orders/*'
-  link/NODE or link        cut, delay, drop, duplicate, reorder of what nodes tell each
-                           other; --direction in or out makes it one way
-  disk                     slow-fsync, error, fsync-error, full, torn-write, bit-flip;
-                           disk/wal, disk/replicas or disk/PATTERN narrow it to some files
-  connection               kill, stall, slow; connection/PATTERN of client addresses
-  credits                  squeeze, by --percent; credits/requests
-  process                  kill (SIGKILL), pause (SIGSTOP), clock-jump, by --by
+Targets and their faults:
 
-What cannot happen to a working node is refused with the reason: messages between
-actors of one node are never lost, repeated or reordered. After an error or a torn
-write the node ends itself, because what it acknowledged must not depend on luck.
+  an actor path            kill, restart, stall, slow, delay, worker-stall
+                           Paths: partition/TOPIC/N, commit/SHARD (a commit queue),
+                           link/NODE, coordinator/N, discovery, metadata, replicas,
+                           controller, membership, checkpointer, retention. The first
+                           segment alone selects all actors of that kind. * and ? are
+                           wildcards, as in 'partition/orders/*'.
+  link/NODE or link        cut, delay, drop, duplicate, reorder
+                           Affects traffic between nodes. --direction in or out limits
+                           the fault to one direction.
+  disk                     slow-fsync, error, fsync-error, full, torn-write, bit-flip
+                           disk/wal, disk/replicas and disk/PATTERN select files.
+  connection               kill, stall, slow
+                           connection/PATTERN selects clients by address.
+  credits                  squeeze (see --percent)
+                           credits/requests selects only the memory for requests.
+  process                  kill (SIGKILL), pause (SIGSTOP), clock-jump (see --by)
 
---json prints the fault: id, target, fault, its settings, hits (what it is in force
-on), injected (how often it has struck), began, until and ended.`,
+The node rejects faults that cannot occur in practice: messages between the actors
+of one node are never lost, duplicated or reordered. After a disk error or a torn
+write the node exits, because it can no longer guarantee durability.
+
+--json prints the fault: id, target, fault, its settings, hits (what the target
+matched), injected (how often it has triggered), began, until and ended.`,
 		Example: `  chronik chaos inject --target partition/orders/0 --fault stall --for 5s --seed 7
   chronik chaos inject --target link/2 --fault cut --direction in --for 30s
   chronik chaos inject --target disk/wal --fault slow-fsync --delay 200ms --for 1m
@@ -74,7 +80,7 @@ on), injected (how often it has struck), began, until and ended.`,
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if r.Target == "" || r.Fault == "" {
-				return cli.WithHint(cmd, fmt.Errorf("--target and --fault are needed"))
+				return cli.WithHint(cmd, fmt.Errorf("--target and --fault are required"))
 			}
 			r.For, r.Delay, r.By = chaos.Duration(last), chaos.Duration(delay), chaos.Duration(by)
 			var out chaos.Fault
@@ -90,28 +96,28 @@ on), injected (how often it has struck), began, until and ended.`,
 	}
 	f.Add(cmd, "print the fault as JSON")
 	fl := cmd.Flags()
-	fl.StringVar(&r.Target, "target", "", "`what` to break, such as partition/orders/0")
-	fl.StringVar(&r.Fault, "fault", "", "`how` to break it, such as stall")
-	fl.DurationVar(&last, "for", 10*time.Second, "how long")
-	fl.DurationVar(&delay, "delay", 100*time.Millisecond, "length of one delay, slow message or slow fsync")
-	fl.Float64Var(&r.Probability, "probability", 1, "chance of each strike")
-	fl.Uint64Var(&r.Count, "count", 0, "strikes at most (default: no limit; one for kill, restart, error, fsync-error and torn-write)")
-	fl.Uint64Var(&r.Seed, "seed", 0, "repeat the choices of an earlier fault (default: drawn at random)")
-	fl.StringVar(&r.Direction, "direction", "both", "of a fault on a link as the node sees it: in, out or both")
-	fl.StringVar(&r.Class, "class", "local", "of the messages that a delay hits: local or reliable")
-	fl.IntVar(&r.Percent, "percent", 100, "share of the credits that a squeeze takes away")
-	fl.DurationVar(&by, "by", 0, "how far a clock-jump goes, to the past if it is negative")
+	fl.StringVar(&r.Target, "target", "", "`target` of the fault, such as partition/orders/0")
+	fl.StringVar(&r.Fault, "fault", "", "`name` of the fault, such as stall")
+	fl.DurationVar(&last, "for", 10*time.Second, "how long the fault lasts")
+	fl.DurationVar(&delay, "delay", 100*time.Millisecond, "latency that a delay, slow or slow-fsync fault adds each time")
+	fl.Float64Var(&r.Probability, "probability", 1, "probability, from 0 to 1, that the fault triggers at each opportunity")
+	fl.Uint64Var(&r.Count, "count", 0, "maximum number of times the fault triggers (default: unlimited, but 1 for kill, restart, error, fsync-error and torn-write)")
+	fl.Uint64Var(&r.Seed, "seed", 0, "random seed, to repeat the choices of an earlier fault (default: random)")
+	fl.StringVar(&r.Direction, "direction", "both", "direction of a link fault, seen from the node: in, out or both")
+	fl.StringVar(&r.Class, "class", "local", "class of actor messages that a delay fault affects: local or reliable")
+	fl.IntVar(&r.Percent, "percent", 100, "percentage of the memory credits that a squeeze fault withholds")
+	fl.DurationVar(&by, "by", 0, "offset of a clock-jump fault; negative values go back in time")
 	return cmd
 }
 
 func newChaosList() *cobra.Command {
 	var f cli.AdminFlags
 	cmd := &cobra.Command{
-		Use: "list", Short: "List the faults that are in force", GroupID: groupChaos,
-		Long: `List the faults that are in force in one node.
+		Use: "list", Short: "List the active faults of a node", GroupID: groupChaos,
+		Long: `List the active faults of one node.
 ` + chaosHelp + `
 
---json prints an array of faults, see 'chronik chaos inject --help'.`,
+--json prints an array of faults; see 'chronik chaos inject --help'.`,
 		Example: `  chronik chaos list`,
 		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -133,12 +139,12 @@ func newChaosList() *cobra.Command {
 func newChaosStatus() *cobra.Command {
 	var f cli.AdminFlags
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show what is and was broken on purpose", GroupID: groupChaos,
-		Long: `Show the faults that are in force in one node, and the last ones that have ended.
+		Use: "status", Short: "Show the active and recent faults of a node", GroupID: groupChaos,
+		Long: `Show the active faults of one node and those that ended most recently.
 ` + chaosHelp + `
 
 --json prints the object that the node serves at /api/v1/chaos, with active, ended
-and injected (strikes of all faults since the node started).`,
+and injected (how often faults have triggered since the node started).`,
 		Example: `  chronik chaos status --admin host2:9644`,
 		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -150,7 +156,7 @@ and injected (strikes of all faults since the node started).`,
 			if f.JSON {
 				return cli.PrintJSON(out, s)
 			}
-			text.Fprintf(out, "this node lets itself be broken: %s active, %d strikes since it started\n", cli.Count(len(s.Active), "fault"), s.Injected)
+			text.Fprintf(out, "fault injection is enabled: %s active, triggered %d times since the node started\n", cli.Count(len(s.Active), "fault"), s.Injected)
 			if len(s.Active)+len(s.Ended) > 0 {
 				fmt.Fprintln(out)
 				printFaults(out, append(s.Active, s.Ended...))
@@ -165,12 +171,12 @@ and injected (strikes of all faults since the node started).`,
 func newChaosClear() *cobra.Command {
 	var f cli.AdminFlags
 	cmd := &cobra.Command{
-		Use: "clear [ID...]", Short: "End faults at once: those given, or all", GroupID: groupChaos,
-		Long: `End the faults with the given ids at once, or all that are in force. Nothing is left
-behind: what was held up goes on, and all credits are home.
+		Use: "clear [ID...]", Short: "Remove the given faults, or all of them", GroupID: groupChaos,
+		Long: `Remove the faults with the given IDs, or all active faults. Stalled work resumes
+immediately, and withheld memory credits are returned.
 ` + chaosHelp + `
 
---json prints an object with cleared, the number of faults that were ended.`,
+--json prints an object with cleared, the number of faults removed.`,
 		Example: `  chronik chaos clear
   chronik chaos clear 3`,
 		RunE: func(cmd *cobra.Command, ids []string) error {
@@ -197,7 +203,7 @@ behind: what was held up goes on, and all credits are home.
 			return nil
 		},
 	}
-	f.Add(cmd, "print the outcome as JSON")
+	f.Add(cmd, "print the result as JSON")
 	return cmd
 }
 
@@ -206,7 +212,7 @@ func printFaults(out io.Writer, faults []chaos.Fault) {
 		fmt.Fprintln(out, "no faults")
 		return
 	}
-	w := cli.NewTable(out, "id", "target", "fault", "state", "strikes", "seed", "hits")
+	w := cli.NewTable(out, "id", "target", "fault", "state", "triggered", "seed", "matches")
 	for _, f := range faults {
 		state := f.Ended
 		if state == "" {

@@ -43,12 +43,12 @@ type runFlags struct {
 
 func (f *runFlags) add(cmd *cobra.Command) {
 	fl := cmd.Flags()
-	fl.Uint64Var(&f.seed, "seed", 0, "of the schedule (default: drawn at random, and printed)")
-	fl.DurationVar(&f.duration, "duration", 0, "of the faults, instead of the scenario's")
-	fl.StringVar(&f.keep, "data-dir", "", "`directory` for the nodes' data, which stays (default: a temporary one)")
-	fl.BoolVar(&f.locked, "locked", false, "encrypt all connections and have everybody log in, as with 'chronik secure init'")
-	fl.StringVar(&f.upgradeFrom, "upgrade-from", "", "older chronik `file` that forms the cluster; restarts use this binary, then the feature level is raised")
-	fl.BoolVarP(&f.quiet, "quiet", "q", false, "print only the outcome")
+	fl.Uint64Var(&f.seed, "seed", 0, "seed of the fault schedule (default: random; it is printed)")
+	fl.DurationVar(&f.duration, "duration", 0, "how long to inject faults (default: the scenario's duration)")
+	fl.StringVar(&f.keep, "data-dir", "", "`directory` for the nodes' data, kept after the run (default: a temporary directory)")
+	fl.BoolVar(&f.locked, "locked", false, "start a secured cluster with TLS and authentication, as set up by 'chronik secure init'")
+	fl.StringVar(&f.upgradeFrom, "upgrade-from", "", "older chronik `binary` to form the cluster with; restarted nodes run the current binary, then the feature level is raised")
+	fl.BoolVarP(&f.quiet, "quiet", "q", false, "print only the result")
 }
 
 // complete gives the addresses of a running cluster their ports.
@@ -128,32 +128,38 @@ func newChaosRun() *cobra.Command {
 	var f runFlags
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "run SCENARIO...", Short: "Break a cluster under load and check what its clients were told", GroupID: groupRuns,
-		Long: `Start a cluster of this program, let producers, consumers and administrators work
-on it, break it as the scenario and the seed say, heal it, and check everything that
-the clients were told against the logs of all nodes. A scenario is the name of one
-that 'chronik chaos scenarios' lists, or a YAML file.
+		Use: "run SCENARIO...", Short: "Run a fault scenario against a cluster under load and verify the result", GroupID: groupRuns,
+		Long: `Start a local cluster from this binary, put it under load, inject the scenario's
+faults and let it recover. Then compare every response that clients received with
+the logs of all nodes. SCENARIO is a name from 'chronik chaos scenarios' or a YAML file.
 
-Found are: records lost, changed, repeated, reordered or never given to a group;
-offsets that show two records, also on two nodes; polls that skip or go back; high
-watermarks and committed offsets that go back; topics that are not as told; partitions
-not writable for too long; nodes that end by themselves or log a bug; requests without
-an answer. A record that was reported as failed and is there all the same is counted.
-Scenarios with keyed topics also compare each replica and each restored backup with a
-model: no deleted key returns, no latest value is missing, no aborted record is read.
+A run fails on:
+  - lost, changed, duplicated or reordered records, or records a group never received
+  - two different records at one offset, on the same node or on different nodes
+  - polls that skip or rewind, and high watermarks or committed offsets that decrease
+  - topic metadata that contradicts earlier responses
+  - partitions that are unwritable for too long, and requests without a response
+  - nodes that exit unexpectedly or log a bug
+A record that was reported as failed but was written is only counted. Scenarios with
+keyed topics also compare each replica and each restored backup with a model: no
+deleted key reappears, no latest value is missing, and no aborted record is read.
 
-A failing run prints the command that repeats it. The same scenario and seed make
-the same schedule; --faults keeps only some of its events. --out writes report.html,
-report.json and, after a failure, the ends of the nodes' logs for each scenario.
+The same scenario and seed give the same schedule of events, and --faults selects
+some of them. A failed run prints the command that repeats it. Ctrl-C ends the faults
+and checks the run so far; a second Ctrl-C exits immediately.
 
-Ctrl-C ends the faults, and what happened until then is checked. A second one ends
-all at once.
+With --bootstrap and --admin, the run uses a running cluster whose nodes were started
+with --chaos. The scenario may then only inject faults with a target and transfer
+leadership. The run creates its own topics and leaves them in place. If a name is
+taken, it appends a number, as in orders-2, and does not touch the existing topic.
 
-With --bootstrap and --admin a running cluster is broken instead, whose nodes were
-started with --chaos. Scenarios that kill, pause or add nodes cannot be used there.
+Output names nodes by node ID, as 'chronik cluster status' does. In a scenario file,
+'node: N' is an index instead: it counts from 0, in the order in which the run starts
+the nodes or in the order of --admin. The run logs which node each index selects.
 
 --json prints the report: scenario, seed, passed, counts, events, violations, gaps,
-timeline, leaders and more. Exit code 1 if something was found.`,
+timeline, leaders and more. An event has nodes (indexes) and node_ids. The exit code
+is 1 if a check failed.`,
 		Example: `  chronik chaos run leader-killed --seed 7 --out /tmp/report
   chronik chaos run leader-killed --seed 7 --faults 1,4
   chronik chaos run rolling-upgrade --upgrade-from /usr/bin/chronik
@@ -161,10 +167,10 @@ timeline, leaders and more. Exit code 1 if something was found.`,
 		Args: cli.Args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if len(f.bootstrap) > 0 != (len(f.admin) > 0) {
-				return cli.WithHint(cmd, errors.New("--bootstrap and --admin belong together: the admin addresses are those of all nodes"))
+				return cli.WithHint(cmd, errors.New("--bootstrap and --admin must be used together; --admin lists the admin API addresses of all nodes"))
 			}
 			if len(f.bootstrap) > 0 && f.locked {
-				return cli.WithHint(cmd, errors.New("--locked is for a cluster that the run starts"))
+				return cli.WithHint(cmd, errors.New("--locked cannot be used with --bootstrap: it applies only to a cluster that the run starts"))
 			}
 			if err := f.complete(); err != nil {
 				return cli.WithHint(cmd, err)
@@ -173,10 +179,10 @@ timeline, leaders and more. Exit code 1 if something was found.`,
 		},
 	}
 	f.add(cmd)
-	cmd.Flags().IntSliceVar(&f.faults, "faults", nil, "`ids` of the schedule's events that happen, 0: none (default: all)")
-	cmd.Flags().StringSliceVar(&f.bootstrap, "bootstrap", nil, "Kafka `addresses` of a running cluster")
-	cmd.Flags().StringSliceVar(&f.admin, "admin", nil, "admin `addresses` of all its nodes")
-	cmd.Flags().StringVarP(&f.out, "out", "o", "", "`directory` for reports")
+	cmd.Flags().IntSliceVar(&f.faults, "faults", nil, "`IDs` of the scheduled events to run, or 0 for none (default: all)")
+	cmd.Flags().StringSliceVar(&f.bootstrap, "bootstrap", nil, "Kafka `addresses` of a running cluster to use instead of starting one; requires --admin")
+	cmd.Flags().StringSliceVar(&f.admin, "admin", nil, "admin API `addresses` of all nodes of a running cluster; requires --bootstrap")
+	cmd.Flags().StringVarP(&f.out, "out", "o", "", "`directory` for each scenario's report.html, report.json and, after a failure, nodes.log")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the report as JSON")
 	return cmd
 }
@@ -205,7 +211,7 @@ func (f *runFlags) runAll(cmd *cobra.Command, names []string, asJSON bool) error
 		}
 		select {
 		case <-enough:
-			return errors.New("ended early: only what happened until then was checked")
+			return errors.New("interrupted: only the run up to that point was checked")
 		default:
 		}
 	}
@@ -231,7 +237,7 @@ func (f *runFlags) run(ctx context.Context, cmd *cobra.Command, name string) (*r
 		return nil, errors.New("interrupted: nothing was checked")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("scenario %s, seed %d could not be carried out: %w", s.Name, f.seed, err)
+		return nil, fmt.Errorf("scenario %s, seed %d could not be run: %w", s.Name, f.seed, err)
 	}
 	return r, f.write(r)
 }
@@ -263,9 +269,10 @@ func (f *runFlags) write(r *report.Report) error {
 func newChaosScenarios() *cobra.Command {
 	var asJSON, source bool
 	cmd := &cobra.Command{
-		Use: "scenarios [NAME]", Short: "List the scenarios that the program ships with", GroupID: groupRuns,
-		Long: `List the scenarios that the program ships with, or show one: what it breaks, and
-with --source its text, as a beginning for one of your own.
+		Use: "scenarios [NAME]", Short: "List the built-in scenarios", GroupID: groupRuns,
+		Long: `List the built-in scenarios, or show the one named NAME. --source prints the YAML,
+which is a starting point for your own scenario. In it, 'node: N' is an index from 0,
+not a node ID.
 
 --json prints an array of scenarios with name, breaks, nodes, duration, load and faults.`,
 		Example: `  chronik chaos scenarios
@@ -300,7 +307,7 @@ with --source its text, as a beginning for one of your own.
 			if asJSON {
 				return cli.PrintJSON(out, all)
 			}
-			w := cli.NewTable(out, "scenario", "nodes", "faults for", "breaks")
+			w := cli.NewTable(out, "scenario", "nodes", "duration", "description")
 			for _, s := range all {
 				w.AppendRow(table.Row{s.Name, s.Nodes, time.Duration(s.Duration), strings.TrimSpace(s.Breaks)})
 			}
@@ -309,7 +316,7 @@ with --source its text, as a beginning for one of your own.
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the scenarios as JSON")
-	cmd.Flags().BoolVar(&source, "source", false, "print the scenarios' text")
+	cmd.Flags().BoolVar(&source, "source", false, "print the scenarios as YAML")
 	return cmd
 }
 
@@ -317,15 +324,15 @@ func newChaosShrink() *cobra.Command {
 	var f runFlags
 	var tries int
 	cmd := &cobra.Command{
-		Use: "shrink SCENARIO", Short: "Find the faults of a failing run that matter", GroupID: groupRuns,
-		Long: `Repeat a failing run with fewer and fewer of its faults, as long as it still fails,
-and print the command for the smallest one. A run depends on more than its seed, so
-each set of faults gets several tries before it counts as harmless.`,
+		Use: "shrink SCENARIO", Short: "Reduce a failing run to the faults that cause the failure", GroupID: groupRuns,
+		Long: `Repeat a failing run with ever fewer faults while it still fails, then print the
+command for the smallest failing run. Runs also depend on timing, so a set of faults
+counts as harmless only after it has passed --tries times.`,
 		Example: `  chronik chaos shrink leader-killed --seed 7 --tries 3`,
 		Args:    cli.OneArg("scenario"),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if f.seed == 0 {
-				return cli.WithHint(cmd, errors.New("--seed of the failing run is needed"))
+				return cli.WithHint(cmd, errors.New("--seed is required: pass the seed of the failing run"))
 			}
 			if tries < 1 {
 				return cli.WithHint(cmd, fmt.Errorf("--tries must be at least 1, not %d", tries))
@@ -359,14 +366,14 @@ each set of faults gets several tries before it counts as harmless.`,
 				return err
 			}
 			if smallest == nil {
-				return fmt.Errorf("the run with seed %d does not fail in %d tries; more --tries may help", f.seed, tries)
+				return fmt.Errorf("the run with seed %d did not fail in %d tries; raise --tries", f.seed, tries)
 			}
-			text.Fprintf(cmd.OutOrStdout(), "%d of %d faults are needed for it to fail:\n", len(left), len(all))
+			text.Fprintf(cmd.OutOrStdout(), "%d of %d faults are needed to reproduce the failure:\n", len(left), len(all))
 			smallest.Text(cmd.OutOrStdout())
 			return nil
 		},
 	}
 	f.add(cmd)
-	cmd.Flags().IntVar(&tries, "tries", 2, "runs with a set of faults before it counts as harmless")
+	cmd.Flags().IntVar(&tries, "tries", 2, "number of passing runs after which a set of faults counts as harmless")
 	return cmd
 }

@@ -45,7 +45,7 @@ func TestChaosCommands(t *testing.T) {
 	require.Contains(t, out, "partition/orders/0@1.1")
 	require.NotContains(t, out, "cleared")
 	out = chronik(t, "", "chaos", "status").ok(t).out
-	require.Contains(t, out, "1 fault active, 9 strikes since it started")
+	require.Contains(t, out, "1 fault active, triggered 9 times since the node started")
 	require.Contains(t, out, "a, b, c and 2 more")
 	require.Len(t, into[chaos.Status](t, chronik(t, "", "chaos", "status", "--json")).Ended, 1)
 	fakeAdmin(t, chaos.Status{})
@@ -69,14 +69,14 @@ func TestChaosMistakes(t *testing.T) {
 	require.NoError(t, os.WriteFile(bad, []byte("name: bad\nbreaks: it.\nfautls: []\n"), 0o600))
 	for args, text := range map[string]string{
 		"chaos":                             "needs a command",
-		"chaos inject --target x":           "--target and --fault are needed",
+		"chaos inject --target x":           "--target and --fault are required",
 		"chaos clear x":                     `fault "x" is not a number`,
 		"chaos run":                         "requires at least 1 arg",
 		"chaos run nothing":                 `there is no scenario "nothing"`,
 		"chaos run ./nothing.yaml":          "no such file",
 		"chaos run " + bad:                  `line 3: unknown key "fautls"`,
-		"chaos run x --admin h:1":           "--bootstrap and --admin belong together",
-		"chaos shrink leader-killed":        "--seed of the failing run is needed",
+		"chaos run x --admin h:1":           "--bootstrap and --admin must be used together",
+		"chaos shrink leader-killed":        "--seed is required",
 		"chaos shrink x --seed 1":           `there is no scenario "x"`,
 		"chaos scenarios nothing":           `there is no scenario "nothing"`,
 		"chaos wake x 1s":                   `pid "x" is not a number`,

@@ -36,34 +36,33 @@ type simFlags struct {
 func Command() *cobra.Command {
 	var f simFlags
 	cmd := &cobra.Command{
-		Use: "sim", Short: "Run the broker's own code in simulated clusters that fail", GroupID: cli.GroupNode,
-		Long: `Run whole nodes in simulated clusters, one for each seed, over a simulated clock,
-network and disk and a model of Raft. Nodes come and go, lose power, disks and records,
-are cut off and change leaders while clients produce, consume, commit offsets, write
-transactions and change topics. In the end each cluster has to be whole again, and
-everything that its clients were told is compared with what its replicas hold.
+		Use: "sim", Short: "Test the broker in deterministic simulations with faults", GroupID: cli.GroupNode,
+		Long: `Run one simulated cluster per seed. The nodes run the broker's real code on a simulated
+clock, network and disk, with a model of Raft. Nodes join and leave, lose power, disks
+and records, are partitioned and change leaders. Meanwhile clients produce, consume,
+commit offsets, write transactions and change topics. At the end the cluster must
+recover, and every response that clients received must agree with the replicas.
 
-A seed always gives the same run. A failure is told with all that had happened and the
-command that repeats it. --seed with --trace prints every step of one. Exit code 1 if a
-seed has failed.
+A seed always gives the same run. A failure is printed with the events that led to it
+and the command that repeats it. The exit code is 1 if a seed failed.
 
 --json prints an object with seeds, failed (an array of objects with seed, steps,
-error, command), steps, steps_per_second, virtual_seconds, seconds, faults,
-records_checked, counts by name, and met, which says how often which event found a
-node, a replica, a shard or a move in which state.`,
-		Example: `  chronik sim                            seeds 1 to 100
-  chronik sim --seeds 1..10000           a long run
-  chronik sim --seed 4711 --trace        one seed, every step of it`,
+error and command), steps, steps_per_second, virtual_seconds, seconds, faults,
+records_checked, counts (by name) and met. met is state coverage: how often each
+event occurred in each state of a node, replica, shard or move.`,
+		Example: `  chronik sim                            # seeds 1 to 100
+  chronik sim --seeds 1..10000           # a long run
+  chronik sim --seed 4711 --trace        # print every step of one seed`,
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	fl := cmd.Flags()
-	fl.StringVar(&f.seeds, "seeds", "1..100", "the seeds to run, FIRST..LAST")
-	fl.Uint64Var(&f.seed, "seed", 0, "run this one seed")
-	fl.IntVar(&f.nodes, "nodes", 3, "nodes of each cluster, an odd number up to 5")
+	fl.StringVar(&f.seeds, "seeds", "1..100", "`range` of seeds to run, as FIRST..LAST")
+	fl.Uint64Var(&f.seed, "seed", 0, "run only this seed")
+	fl.IntVar(&f.nodes, "nodes", 3, "number of nodes in each cluster: 1, 3 or 5")
 	fl.DurationVar(&f.chaos, "chaos", 2500*time.Millisecond, "how long faults last, in simulated time")
-	fl.IntVar(&f.jobs, "jobs", runtime.GOMAXPROCS(0), "seeds that run at the same time")
-	fl.BoolVar(&f.trace, "trace", false, "print every step; needs --seed")
+	fl.IntVar(&f.jobs, "jobs", runtime.GOMAXPROCS(0), "number of seeds to run in parallel")
+	fl.BoolVar(&f.trace, "trace", false, "print every simulation step; requires --seed")
 	fl.BoolVar(&f.first, "fail-fast", false, "stop at the first seed that fails")
 	fl.BoolVar(&f.json, "json", false, "print the result as JSON")
 	return cmd
@@ -236,7 +235,7 @@ func (r *Result) print(w io.Writer) error {
 		}
 	}
 	if missing, _ := simulation.Unmet(r.Met); len(missing) > 0 {
-		if _, err := fmt.Fprintf(w, "no seed had: %s\n", strings.Join(missing, "; ")); err != nil {
+		if _, err := fmt.Fprintf(w, "not covered by any seed: %s\n", strings.Join(missing, "; ")); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,5 @@
-// Package consumer reads a Kafka topic for load tests. Like package producer it
-// takes as little of the machine as it can: batches are handed over as they came,
-// and while they are looked at the broker is at work on the next ones.
+// Package consumer is a minimal Kafka consumer for load tests. To use little CPU, it hands batches
+// to the caller undecoded. It sends the next fetch before the caller processes the previous one.
 package consumer
 
 import (

@@ -1,11 +1,9 @@
-// Command footprint measures what Chronik takes when it has little to do: how
-// soon nodes serve, and the memory and processor time of idle ones. It starts
-// real nodes on loopback, on directories of their own, and removes them.
+// Command footprint measures Chronik's start-up time and the memory and CPU usage of idle nodes. It
+// starts real nodes on loopback in temporary directories and removes them afterwards.
 //
 //	go run ./bench/footprint -binary bin/chronik
 //
-// It ends with 1 if a figure misses its limit (see limits.go), and with 2 if it
-// could not measure.
+// The exit code is 1 if a result exceeds its limit (see limits.go), and 2 if it could not measure.
 package main
 
 import (

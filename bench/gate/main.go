@@ -1,17 +1,14 @@
-// Command gate keeps the hot path from getting dearer unnoticed. It runs the
-// benchmarks whose names begin with BenchmarkHot, of the work tree and of a base
-// commit, and has benchstat compare what a busy machine does not change:
-// allocations, allocated bytes, and the instructions that Valgrind counts. Time is
-// not compared.
+// Command gate detects performance regressions on the hot path. It runs the benchmarks named
+// BenchmarkHot* in the work tree and in a base commit. With benchstat it compares only what does
+// not depend on machine load: allocations, allocated bytes, and instructions counted by Valgrind.
 //
-//	go run ./bench/gate               against the branch's start, on main against the commit before
+//	go run ./bench/gate               against the merge base; on main, the previous commit
 //	go run ./bench/gate -base v1.2    against any commit
 //
-// It ends with 1 if a figure grew by more than its limit (see limits.go), and
-// with 2 if it could not compare. If there is no base, as in a shallow clone, or
-// the base has no such benchmarks, it says so and ends with 0. Packages whose test
-// binaries are the same for both commits are not run. It needs go and git;
-// without valgrind, instructions are left out.
+// The exit code is 1 if a result grew by more than its limit (see limits.go), and 2 if it could not
+// compare. It is 0, with a message, if there is no base, as in a shallow clone, or the base has no
+// such benchmarks. Packages whose test binaries are identical in both commits are skipped. It needs
+// go and git; without valgrind it does not compare instructions.
 package main
 
 import (
@@ -36,7 +33,7 @@ type options struct {
 	within time.Duration
 }
 
-// errRegressed tells that something got dearer; the output says what.
+// errRegressed reports a regression; the output has the details.
 var errRegressed = errors.New("the hot path regressed; if that is intended, name the benchmarks with -allow")
 
 func main() {

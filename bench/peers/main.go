@@ -1,12 +1,10 @@
-// Command peers measures Chronik, Apache Kafka and NATS JetStream in turn, in
-// one run on this machine, with the same workloads, and writes what it measured
-// with all settings, and a table with ratios. Latency is compared at the same rate
-// for all: a part of what the slowest of them can do.
+// Command peers benchmarks Chronik, Apache Kafka and NATS JetStream in turn on this machine with
+// the same workloads. It writes the results with all settings, and a table of ratios. Latency is
+// compared at one rate for all systems, a fraction of the slowest one's throughput.
 //
-// It fetches the peers from the package registries (Kafka's jars with Maven,
-// NATS as a Go module), starts them on loopback, and stops them and removes
-// their data afterwards, also after a failure or an interrupt. It needs go, java
-// (17 or later) and mvn, and runs in the repository's root:
+// It downloads Kafka's jars with Maven and NATS as a Go module, and starts them on loopback. It
+// stops them and removes their data afterwards, even after a failure or an interrupt. It needs go,
+// java (17 or later) and mvn, and must run in the repository root:
 //
 //	go run ./bench/peers                      everything, once
 //	go run ./bench/peers -rounds 5            medians of five

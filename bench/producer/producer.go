@@ -1,12 +1,9 @@
-// Package producer is a Kafka producer for load tests: it writes to one topic,
-// and takes as little of the machine as it can, since most often the server that
-// is measured has to share it. A record is copied once, into its batch, and
-// outcomes come by the batch.
+// Package producer is a minimal Kafka producer for load tests on one topic. It uses as little CPU
+// as possible, because it often shares a machine with the broker: a record is copied once, into its
+// batch, and outcomes are reported per batch.
 //
-// Like any producer it keeps records of a partition in order, has several
-// requests under way, looks for the leader again when it has moved, and sends
-// again what got no answer. It never gives a record up; whoever waits decides when
-// it has been too long.
+// It preserves order within a partition, pipelines requests, follows leader changes and retries
+// requests that got no response. It never times a record out; that is up to the caller.
 package producer
 
 import (

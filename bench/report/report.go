@@ -1,5 +1,5 @@
-// Package report holds the results of benchmarks: the types of their JSON, a
-// table, and a page with plots. It measures nothing and does no I/O.
+// Package report defines the JSON types of benchmark results and formats them as a table or as an
+// HTML page with plots.
 package report
 
 import (

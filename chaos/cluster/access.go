@@ -9,11 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// Access is how a locked cluster is reached. Its zero value is for an open one.
+// Access holds the credentials for a secured cluster. The zero value is for an unsecured one.
 type Access struct {
 	TLS            *tls.Config
 	User, Password string
-	CAFile         string // has the CA that TLS trusts
+	CAFile         string // path of the CA certificate that TLS trusts
 }
 
 // Command returns the flags and environment variables with which a chronik command reaches the cluster.
@@ -24,7 +24,7 @@ func (a *Access) Command() (flags, env []string) {
 	return []string{"--tls", "--tls-ca", a.CAFile, "--sasl-user", a.User}, []string{"CHRONIK_SASL_PASSWORD=" + a.Password}
 }
 
-// Options are for each client of the cluster.
+// Options returns the options that a Kafka client needs to connect.
 func (a *Access) Options() []kgo.Opt {
 	if a.TLS == nil {
 		return nil
@@ -32,7 +32,7 @@ func (a *Access) Options() []kgo.Opt {
 	return []kgo.Opt{kgo.DialTLSConfig(a.TLS), kgo.SASL(scram.Auth{User: a.User, Pass: a.Password}.AsSha512Mechanism())}
 }
 
-// Do sends a request to a node's admin address.
+// Do sends a request to a node's admin API.
 func (a *Access) Do(req *http.Request) (*http.Response, error) {
 	if a.TLS == nil {
 		return http.DefaultClient.Do(req)
@@ -46,8 +46,8 @@ func (a *Access) Do(req *http.Request) (*http.Response, error) {
 // Access returns what clients need to connect to the nodes.
 func (c *Cluster) Access() *Access { return &c.access }
 
-// ExchangeKeys takes the next step from the certificates and gossip keys of a locked cluster to new
-// ones, and has all nodes that run read them.
+// ExchangeKeys performs the next step of rotating the certificates and gossip keys of a secured
+// cluster, and makes all running nodes reload them.
 func (c *Cluster) ExchangeKeys() error {
 	if c.keys == nil {
 		return errors.New("cannot rotate keys: the cluster is not secured")

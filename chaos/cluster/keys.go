@@ -22,17 +22,17 @@ import (
 	"time"
 )
 
-// keys has what the nodes of a locked cluster show to each other, in files that all of them read:
-// an authority, a certificate and gossip keys of its own, which are exchanged again and again.
+// keys manages the files with which the nodes of a secured cluster authenticate each other: a CA,
+// one certificate shared by all nodes, and the gossip keys. They are rotated repeatedly.
 type keys struct {
 	dir        string
 	step       int
-	authority  *authority // who has made the certificate in use
-	former     []byte     // the authority before, as PEM
-	key, older string     // of gossip
+	authority  *authority // issuer of the current certificate
+	former     []byte     // previous CA certificate, as PEM
+	key, older string     // gossip keys
 }
 
-// secure makes a bundle and has the nodes lock the cluster with it.
+// secure runs "chronik secure init" and adds the flags for a secured cluster to opts.
 func (c *Cluster) secure(ctx context.Context, opts *Options) error {
 	k := &keys{dir: filepath.Join(opts.Dir, "keys"), key: newGossipKey()}
 	out, err := exec.CommandContext(ctx, opts.Binary, "secure", "init", "--dir", k.dir, "--json").Output()
@@ -61,25 +61,25 @@ func (c *Cluster) secure(ctx context.Context, opts *Options) error {
 
 func (k *keys) file(name string) string { return filepath.Join(k.dir, "exchanged-"+name) }
 
-// write replaces a file at once.
+// write replaces a file atomically.
 func (k *keys) write(name string, text []byte) error {
 	next := k.file(name) + ".new"
 	return errors.Join(os.WriteFile(next, text, 0o600), os.Rename(next, k.file(name)))
 }
 
-// exchange takes the next step from one set of keys to another. In each of them nodes understand
-// those that are one step away.
+// exchange performs the next of the three rotation steps. Nodes that are one step apart can still
+// communicate.
 func (k *keys) exchange() (err error) {
 	k.step++
 	switch k.step % 3 {
-	case 1: // all know the new ones, and use the old ones
+	case 1: // trust the new keys, use the old ones
 		k.older, k.key = k.key, newGossipKey()
 		k.former = k.authority.pem
 		if k.authority, err = newAuthority(); err != nil {
 			return err
 		}
 		return errors.Join(k.write("gossip", []byte(k.older+"\n"+k.key)), k.write("trusted", bytes.Join([][]byte{k.former, k.authority.pem}, nil)))
-	case 2: // all use the new ones
+	case 2: // use the new keys
 		return errors.Join(k.write("gossip", []byte(k.key+"\n"+k.older)), k.issue())
 	}
 	return errors.Join(k.write("gossip", []byte(k.key)), k.write("trusted", k.authority.pem))
@@ -100,7 +100,7 @@ func newGossipKey() string {
 	return base64.StdEncoding.EncodeToString(key)
 }
 
-// authority vouches for nodes.
+// authority is a CA that issues node certificates.
 type authority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
@@ -127,7 +127,7 @@ func newAuthority() (*authority, error) {
 	return &authority{cert, key, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})}, err
 }
 
-// issue returns a certificate that is good for every node, with its key.
+// issue returns a certificate that is valid for every node, followed by its key, as PEM.
 func (a *authority) issue() ([]byte, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -14,16 +14,15 @@ import (
 	"time"
 )
 
-// Network gives each node a network namespace of its own and carries all their
-// packets itself, between TUN devices. So it can lose and delay what one node
-// sends to another, whatever the kernel was built with. The clients are on the
-// machine's side:
+// Network gives each node its own network namespace and forwards all packets between TUN devices in
+// user space. It can therefore drop and delay packets without kernel support for traffic control.
+// Clients run in the host's namespace:
 //
-//	machine: 10.77.K.254 ──┐
-//	node 0:  10.77.K.1   ──┼── Network
-//	node 1:  10.77.K.2   ──┘
+//	host:     10.77.K.254 ──┐
+//	index 0:  10.77.K.1   ──┼── Network
+//	index 1:  10.77.K.2   ──┘
 //
-// It needs root. All methods are goroutine-safe, but nodes are added one by one.
+// It requires root. All methods are safe for concurrent use, except AddHost.
 type Network struct {
 	prefix string // of the names of all devices and namespaces
 	subnet string // such as 10.77.3
@@ -38,13 +37,13 @@ type Network struct {
 // way is a direction between two ports, by the last bytes of their addresses.
 type way struct{ from, to byte }
 
-// Way is a direction between two nodes, by their numbers, or between one and [Clients].
+// Way is one direction of a link between two node indexes, or between a node and [Clients].
 type Way struct{ From, To int }
 
-// Clients is the machine's side of the network in a [Way].
+// Clients stands for the host's namespace in a [Way].
 const Clients = machinePort - 1
 
-// Impairment is what is wrong with a way.
+// Impairment is the fault on a [Way].
 type Impairment struct {
 	Cut   bool
 	Delay time.Duration
@@ -54,11 +53,11 @@ type Impairment struct {
 const (
 	commandLimit = 20 * time.Second
 	machinePort  = 254
-	// packetBytes is the MTU of all devices, that of an Ethernet: losses cost a
-	// connection what they cost on one.
+	// packetBytes is the MTU of all devices. It is that of Ethernet, so that loss has a realistic
+	// effect on a connection.
 	packetBytes = 1500
-	// delayedMax bounds the packets that are on a port's way at a time, as a
-	// router's queue does. More are lost.
+	// delayedMax bounds the delayed packets per device, like a router's queue. Further packets are
+	// dropped.
 	delayedMax = 10_000
 )
 
@@ -101,7 +100,7 @@ func (n *Network) address(i int) string { return fmt.Sprintf("%s.%d", n.subnet, 
 // port returns the last byte of a node's address.
 func port(node int) byte { return byte(node + 1) }
 
-// AddHost makes a namespace and returns its address.
+// AddHost creates the namespace of node i and returns its address.
 func (n *Network) AddHost(i int) (string, error) {
 	ns, device := n.namespace(i), fmt.Sprintf("%sv%d", n.prefix, i)
 	n.nodes = max(n.nodes, i+1)
@@ -143,7 +142,7 @@ func (n *Network) attach(tun *os.File, port byte) {
 	})
 	n.wg.Go(func() {
 		for p := range delayed {
-			time.Sleep(time.Until(p.due)) // the way is as long for all: they stay in order
+			time.Sleep(time.Until(p.due)) // a constant delay keeps packets in order
 			_, _ = p.to.Write(p.packet)
 		}
 	})
@@ -155,8 +154,8 @@ type delayedPacket struct {
 	packet []byte
 }
 
-// forward passes on the packets of one device. What is not for another one of
-// them, or not IPv4, is nobody's.
+// forward forwards the packets of one device. It drops those that are not IPv4 or have an unknown
+// destination.
 func (n *Network) forward(tun *os.File, from byte, delayed chan<- delayedPacket) {
 	buf := make([]byte, 2*packetBytes)
 	for {
@@ -180,7 +179,7 @@ func (n *Network) forward(tun *os.File, from byte, delayed chan<- delayedPacket)
 			default:
 			}
 		default:
-			_, _ = to.Write(packet) // a device that refuses a packet has lost it
+			_, _ = to.Write(packet) // a failed write is packet loss
 		}
 	}
 }
@@ -190,7 +189,7 @@ func (n *Network) Command(i int, program string) []string {
 	return []string{"ip", "netns", "exec", n.namespace(i), program}
 }
 
-// Impair makes these the only ways with which something is wrong.
+// Impair replaces all impairments.
 func (n *Network) Impair(ways map[Way]Impairment) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -204,7 +203,7 @@ func (n *Network) Impair(ways map[Way]Impairment) {
 func (n *Network) Close() {
 	n.mu.Lock()
 	for _, tun := range n.ports {
-		_ = tun.Close() // and with it goes the device
+		_ = tun.Close() // this also removes the device
 	}
 	n.mu.Unlock()
 	n.wg.Wait()

@@ -1,6 +1,6 @@
-// Package conformance compares answers with those of Apache Kafka: of each API, at
-// every version, with fields that are empty, null, repeated, unknown, negative and
-// very long. testdata has the answers of Apache Kafka itself, which ./record writes.
+// Package conformance compares Chronik's responses with Apache Kafka's, for every version of every
+// API, with fields that are empty, null, repeated, unknown, negative or very long. The script
+// ./record writes Kafka's responses to testdata.
 package conformance
 
 import (

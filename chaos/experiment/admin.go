@@ -15,10 +15,10 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// adminTimeout bounds one request to a node's admin address.
+// adminTimeout bounds one request to a node's admin API.
 const adminTimeout = 5 * time.Second
 
-// fault is a request to a node's chaos agent, and what it says of one.
+// fault is the request and response body of a node's fault injection API.
 type fault struct {
 	ID          uint64  `json:"id,omitempty"`
 	Target      string  `json:"target"`
@@ -35,7 +35,7 @@ type fault struct {
 	Injected    uint64  `json:"injected,omitempty"`
 }
 
-// status is what a node's chaos agent does and did.
+// status lists a node's active and recent faults.
 type status struct {
 	Active []fault `json:"active"`
 	Ended  []fault `json:"ended"`
@@ -52,8 +52,8 @@ func (r *runner) describeCluster(ctx context.Context, i int) (*adminapi.Cluster,
 	return d, r.call(ctx, r.admin[i], "GET", "/api/v1/cluster", nil, d)
 }
 
-// call speaks to a node's admin API. A refusal comes back as an error with the
-// node's sentence.
+// call sends a request to a node's admin API. If the node rejects it, the error has the node's
+// message.
 func (r *runner) call(ctx context.Context, addr, method, path string, in, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
@@ -92,7 +92,7 @@ func (r *runner) call(ctx context.Context, addr, method, path string, in, out an
 	return json.Unmarshal(raw, out)
 }
 
-// ready tells what keeps a node from being ready, empty if nothing does.
+// ready returns why a node is not ready, or "" if it is.
 func (r *runner) ready(ctx context.Context, addr string) string {
 	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()

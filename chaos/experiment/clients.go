@@ -25,7 +25,7 @@ type producers struct {
 	line    *timeline
 	gaps    *workload.Gaps
 	refused refusals
-	broken  refusals    // those of producers that repeat
+	broken  refusals    // errors of producers that retry
 	limited atomic.Bool // recordsMax was reached
 
 	clients []*kgo.Client
@@ -35,11 +35,11 @@ type producers struct {
 	wg      sync.WaitGroup
 }
 
-// sort is one sort of producer.
+// sort describes one kind of producer.
 type sort struct {
 	n       int
-	wait    bool // for each record's answer
-	once    bool // it never repeats
+	wait    bool // it waits for each acknowledgement
+	once    bool // it never retries
 	promise history.Promise
 	opts    []kgo.Opt
 }
@@ -109,7 +109,7 @@ func (p *producers) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	return cl, err
 }
 
-// finish ends the producing and waits until everything sent is answered.
+// finish stops producing and waits until every record has an outcome.
 func (p *producers) finish(ctx context.Context) error {
 	p.cancel()
 	done := make(chan struct{})
@@ -135,7 +135,7 @@ func (p *producers) finish(ctx context.Context) error {
 	return nil
 }
 
-// close ends everything at once.
+// close stops the clients immediately.
 func (p *producers) close() {
 	if p.cancel != nil {
 		p.cancel()
@@ -146,7 +146,7 @@ func (p *producers) close() {
 	p.wg.Wait()
 }
 
-// producer is one of them.
+// producer is one producing goroutine.
 type producer struct {
 	*producers
 	id    int32
@@ -159,14 +159,14 @@ type producer struct {
 	bytes int
 }
 
-// recordsMax ends the producing: the checker holds what clients were told in memory,
-// some 50 bytes for a record. Probes go on.
+// recordsMax stops the producers, but not the probes. The checker keeps about 50 bytes per record
+// in memory.
 const recordsMax = 20_000_000
 
 // longBytes bounds the few records that are much longer than the others.
 const longBytes = 40_000
 
-// pace is how often a producer sends what its rate gives.
+// pace is how often a producer sends the records that are due.
 const pace = 10 * time.Millisecond
 
 func (p *producer) run() {
@@ -179,7 +179,7 @@ func (p *producer) run() {
 			return
 		}
 		due := int(time.Since(began).Seconds() * float64(p.rate))
-		if due-sent > p.rate { // it was held up: no burst of all that was not sent
+		if due-sent > p.rate { // after a stall, do not send the backlog in a burst
 			began, sent, due = time.Now(), 0, 1
 		}
 		for ; sent < due && p.stop.Err() == nil; sent++ {
@@ -256,13 +256,13 @@ func (p *producer) probe(at history.Partition) {
 	}
 }
 
-// refusals counts the errors that clients were given, by their text.
+// refusals counts the errors that clients received, by message.
 type refusals struct {
 	mu     sync.Mutex
 	counts map[string]int
 }
 
-// refusalsMax bounds the texts that are told apart.
+// refusalsMax bounds the number of distinct messages.
 const refusalsMax = 100
 
 func (r *refusals) add(err error) {

@@ -19,22 +19,21 @@ import (
 // groupName is the consumer group of a run.
 const groupName = "readers"
 
-// consumers are the members of a run's group, and who looks at its offsets.
+// consumers runs the members of the consumer group and the watchers of offsets.
 type consumers struct {
 	target *workload.Target
 	h      *history.History
 	line   *timeline
 
-	calm   atomic.Bool     // nobody leaves any more
+	calm   atomic.Bool     // stops the churn
 	ctx    context.Context //nolint:containedctx // the members' lifetime
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 }
 
-// start starts the members. With churn, one leaves and another one joins now and
-// then, until calm is set. A member's time counts from its first assignment: a
-// rebalance may take longer than that, and a group whose members leave while they
-// join never gets to read.
+// start starts the members. With churn, members are replaced periodically until calm is set. A
+// member's lifetime counts from its first assignment: a rebalance may take longer than churn, and a
+// group whose members leave while joining never consumes.
 func (c *consumers) start(ctx context.Context, members int, churn time.Duration, seed uint64) {
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	for i := range members {
@@ -70,7 +69,7 @@ type member struct {
 	*consumers
 	number  int
 	life    context.Context //nolint:containedctx // until it leaves
-	settled func()          // told of each assignment; may be nil
+	settled func()          // called on each assignment; may be nil
 
 	mu      sync.Mutex
 	pollers map[history.Partition]*history.Poller
@@ -93,7 +92,7 @@ func (m *member) run() {
 		}),
 		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, lost map[string][]int32) { m.lost(lost) }),
 	}
-	if m.number%2 == 1 { // a static member: who comes after it takes its place without a rebalance
+	if m.number%2 == 1 { // a static member, which its successor replaces without a rebalance
 		opts = append(opts, kgo.InstanceID(fmt.Sprintf("reader-%d", m.number)))
 	}
 	cl, err := m.target.Client(opts...)
@@ -156,7 +155,7 @@ func (m *member) take(fetches kgo.Fetches) {
 		v, err := history.ParseValue(string(rec.Value))
 		poller := m.pollers[p]
 		if err != nil || poller == nil {
-			continue // the check of the logs finds what is not a value
+			continue // the log check reports malformed values
 		}
 		poller.Polled(rec.Offset, v)
 		m.next[p] = kgo.EpochOffset{Epoch: rec.LeaderEpoch, Offset: rec.Offset + 1}
@@ -165,8 +164,8 @@ func (m *member) take(fetches kgo.Fetches) {
 	m.line.delivered(n)
 }
 
-// commitTimeout bounds one commit: the next one says more. It also bounds leaving:
-// the session ends without it.
+// commitTimeout bounds a commit, which the next one supersedes, and leaving the group, which the
+// session timeout completes.
 const commitTimeout = 5 * time.Second
 
 func (m *member) commit(ctx context.Context, cl *kgo.Client) {
@@ -201,7 +200,7 @@ func (m *member) commit(ctx context.Context, cl *kgo.Client) {
 	})
 }
 
-// watchCommits looks at the group's committed offsets: they never go back.
+// watchCommits polls the group's committed offsets, which must never decrease.
 func (c *consumers) watchCommits() {
 	cl, err := c.target.Client()
 	if err != nil {
@@ -240,7 +239,7 @@ func (c *consumers) lookAtCommits(cl *kgo.Client) {
 	}
 }
 
-// watchEnds looks at the high watermarks: they never go back.
+// watchEnds polls the high watermarks, which must never decrease.
 func (c *consumers) watchEnds() {
 	cl, err := c.target.Client()
 	if err != nil {

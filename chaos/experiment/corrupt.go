@@ -25,7 +25,7 @@ func (b flippedByte) gone() bool {
 
 // corrupt flips a byte in a sealed segment of a running node. All corrupt files are on one node, so
 // that an intact replica remains even if another node loses its disk.
-func (r *runner) corrupt(h *happening) error {
+func (r *runner) corrupt(h *activeEvent) error {
 	r.flipped = slices.DeleteFunc(r.flipped, flippedByte.gone)
 	if len(r.flipped) > 0 {
 		h.nodes = []int{r.flipped[0].node}

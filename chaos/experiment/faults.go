@@ -14,18 +14,17 @@ import (
 	"chronik/chaos/scenario"
 )
 
-// happening is an event in force.
-type happening struct {
+// activeEvent is an event that has begun and not yet ended.
+type activeEvent struct {
 	scenario.Event
 	nodes  []int
-	ids    map[int]uint64 // of the injected faults, by node
+	ids    map[int]uint64 // IDs of the injected faults, by node index
 	struck time.Time
 	until  time.Time
 	out    *report.Event
 }
 
-// faults carries out the schedule, and ends everything that is still in force when
-// it is over.
+// faults executes the schedule, then ends the events that are still active.
 func (r *runner) faults(ctx context.Context) error {
 	events := r.s.Schedule(r.opts.Seed)
 	if r.opts.Only != nil {
@@ -66,7 +65,7 @@ func (r *runner) faults(ctx context.Context) error {
 				over = time.Now().Add(outliveInterval)
 				continue
 			}
-			r.blameAbsent()
+			r.failUnmatchedTargets()
 			return r.heal(ctx)
 		default:
 			if err := r.begin(ctx, events[0]); err != nil {
@@ -77,12 +76,12 @@ func (r *runner) faults(ctx context.Context) error {
 	}
 }
 
-// outliveInterval is how often is looked if the others carry on without a node.
+// outliveInterval is how often the run checks whether the remaining nodes have taken over.
 const outliveInterval = 20 * time.Millisecond
 
-// outliving tells if an event must last on, because not all partitions were written to since
-// it struck. That they never are is a violation.
-func (r *runner) outliving(h *happening) bool {
+// outliving reports whether an event must be extended because some partition has not been written
+// to since it began. Exceeding Limits.Recover is a violation.
+func (r *runner) outliving(h *activeEvent) bool {
 	if !h.Fault.Outlived {
 		return false
 	}
@@ -93,22 +92,22 @@ func (r *runner) outliving(h *happening) bool {
 	}
 	r.violate(history.Stuck, "the remaining nodes did not take over within %v after %s: no record was acknowledged on %d partitions, including %v",
 		limit, describe(&h.Event), len(silent), silent[0])
-	h.struck = time.Time{} // once is enough
+	h.struck = time.Time{} // report it only once
 	return false
 }
 
 // earliest returns the event that ends first.
-func (r *runner) earliest() *happening {
+func (r *runner) earliest() *activeEvent {
 	if len(r.active) == 0 {
 		return nil
 	}
-	return slices.MinFunc(r.active, func(a, b *happening) int { return a.until.Compare(b.until) })
+	return slices.MinFunc(r.active, func(a, b *activeEvent) int { return a.until.Compare(b.until) })
 }
 
-// lookInterval is how often nodes that end by themselves are noticed.
-const lookInterval = 200 * time.Millisecond
+// superviseInterval is how often the run checks for nodes that have exited.
+const superviseInterval = 200 * time.Millisecond
 
-// enough tells if somebody wants no more faults.
+// enough reports whether the caller has asked to end the faults early.
 func (r *runner) enough() bool {
 	select {
 	case <-r.opts.Enough:
@@ -118,11 +117,10 @@ func (r *runner) enough() bool {
 	}
 }
 
-// pauseUntil waits until a time or until there was enough, and notices nodes that end by themselves
-// meanwhile.
+// pauseUntil supervises the nodes until the given time, or until the faults end early.
 func (r *runner) pauseUntil(ctx context.Context, at time.Time) error {
 	for {
-		if err := r.look(ctx); err != nil {
+		if err := r.supervise(ctx); err != nil {
 			return err
 		}
 		left := time.Until(at)
@@ -130,7 +128,7 @@ func (r *runner) pauseUntil(ctx context.Context, at time.Time) error {
 			return nil
 		}
 		select {
-		case <-time.After(min(left, lookInterval)):
+		case <-time.After(min(left, superviseInterval)):
 		case <-r.opts.Enough:
 			return nil
 		case <-ctx.Done():
@@ -139,13 +137,13 @@ func (r *runner) pauseUntil(ctx context.Context, at time.Time) error {
 	}
 }
 
-// look notices nodes that ended by themselves. One that had no reason to is a
-// violation; all are started again.
-func (r *runner) look(ctx context.Context) error {
+// supervise advances recoveries, retirements, rollouts and upgrades, and restarts nodes that have
+// exited. An exit that no fault explains is a violation.
+func (r *runner) supervise(ctx context.Context) error {
 	if r.cluster == nil {
 		return nil
 	}
-	r.mend(ctx)
+	r.trackRecovery(ctx)
 	if err := errors.Join(r.retire(ctx), r.roll(ctx)); err != nil {
 		return err
 	}
@@ -167,8 +165,8 @@ func (r *runner) look(ctx context.Context) error {
 	return nil
 }
 
-// stop stops nodes in good order. That one did not manage it is a finding, after which the run
-// goes on: a long one would hardly ever find anything else.
+// stop shuts nodes down gracefully. An unclean exit is a violation but does not abort the run,
+// because a long run would then rarely find anything else.
 func (r *runner) stop(ctx context.Context, nodes ...int) error {
 	err := r.cluster.Stop(ctx, nodes...)
 	if err == nil {
@@ -176,7 +174,7 @@ func (r *runner) stop(ctx context.Context, nodes ...int) error {
 	}
 	for _, i := range nodes {
 		if r.cluster.Check(i) == nil {
-			return err // it still runs
+			return err // the node is still running
 		}
 	}
 	r.violate(history.Unclean, "%s", ends(err.Error()))
@@ -196,9 +194,9 @@ func (r *runner) violate(k history.Kind, format string, args ...any) {
 	r.extra = append(r.extra, history.Violation{Kind: k, Detail: fmt.Sprintf(format, args...)})
 }
 
-// begin lets an event happen, if it can.
+// begin starts an event, or records why it was skipped.
 func (r *runner) begin(ctx context.Context, e scenario.Event) error {
-	h := &happening{Event: e, until: time.Now().Add(e.For), ids: make(map[int]uint64)}
+	h := &activeEvent{Event: e, until: time.Now().Add(e.For), ids: make(map[int]uint64)}
 	r.out.Events = append(r.out.Events, report.Event{
 		ID: e.ID, Fault: e.Fault.Fault, Target: e.Fault.Target, Nodes: []int{}, NodeIDs: []int32{}, Began: r.line.since(time.Now()), Seed: e.Draw,
 	})
@@ -245,7 +243,7 @@ func (r *runner) begin(ctx context.Context, e scenario.Event) error {
 	return nil
 }
 
-// skipped is why an event does not happen: nothing is wrong.
+// skipped is the reason why an event cannot happen now. It is not a failure.
 type skipped struct{ error }
 
 func describe(e *scenario.Event) string {
@@ -289,8 +287,8 @@ func (r *runner) choose(ctx context.Context, e *scenario.Event) (nodes []int, wh
 		if len(partial) == 0 {
 			return nil, fmt.Sprintf("%d nodes are already down", down)
 		}
-		// The others must stay up until it is whole. It may be hit again, but not so often that
-		// it never can be.
+		// The other nodes must stay up until this one has recovered its data. It may be hit again,
+		// but rarely enough that it can recover.
 		if e.Draw>>48%3 != 0 {
 			return nil, fmt.Sprintf("%s has not recovered its data yet", r.name(partial[0]))
 		}
@@ -326,8 +324,8 @@ func (r *runner) choose(ctx context.Context, e *scenario.Event) (nodes []int, wh
 	return []int{up[e.Draw%uint64(len(up))]}, ""
 }
 
-// leader returns the node that leads the partition that the draw names, -1 if
-// that is not known.
+// leader returns the index of the node that leads the partition selected by draw, or -1 if the
+// leader is unknown.
 func (r *runner) leader(ctx context.Context, up []int, draw uint64) int {
 	partitions := r.target.Partitions()
 	p := partitions[draw%uint64(len(partitions))]
@@ -358,8 +356,8 @@ func (r *runner) byID(id int32) int {
 	return slices.Index(r.ids, id)
 }
 
-// strike carries out a fault of nodes.
-func (r *runner) strike(ctx context.Context, h *happening) error {
+// strike executes a fault that has no target.
+func (r *runner) strike(ctx context.Context, h *activeEvent) error {
 	switch h.Fault.Fault {
 	case scenario.Kill:
 		for _, i := range h.nodes {
@@ -395,18 +393,18 @@ func (r *runner) strike(ctx context.Context, h *happening) error {
 	case scenario.Transfer:
 		return r.transfer(ctx, h)
 	case scenario.Rebalance:
-		r.have("rebalance", -1, false)
+		r.requestChange("rebalance", -1, false)
 	case scenario.Move:
 		return r.move(ctx, h.Draw)
 	case scenario.ExchangeKeys:
 		return r.cluster.ExchangeKeys()
 	case scenario.Drain, scenario.Replace:
-		r.have("drain", h.nodes[0], false)
+		r.requestChange("drain", h.nodes[0], false)
 	case scenario.Retire:
-		r.have("drain", h.nodes[0], false)
+		r.requestChange("drain", h.nodes[0], false)
 		r.nodes[h.nodes[0]].leaving = true
 	case scenario.LoseLog, scenario.LoseDisk, scenario.SetBack:
-		return r.forget(h.nodes[0], &h.Event)
+		return r.loseData(h.nodes[0], &h.Event)
 	case scenario.Corrupt:
 		return r.corrupt(h)
 	case scenario.Backup:
@@ -418,7 +416,7 @@ func (r *runner) strike(ctx context.Context, h *happening) error {
 }
 
 // transfer moves the leader of a shard to another replica.
-func (r *runner) transfer(ctx context.Context, h *happening) error {
+func (r *runner) transfer(ctx context.Context, h *activeEvent) error {
 	d, err := r.describeCluster(ctx, h.nodes[0])
 	if err != nil {
 		return skipped{err}
@@ -439,14 +437,14 @@ func (r *runner) transfer(ctx context.Context, h *happening) error {
 	to := others[(h.Draw>>32)%uint64(len(others))]
 	err = r.call(ctx, r.admin[h.nodes[0]], "POST", "/api/v1/cluster/transfer-leader", map[string]any{"shard": s.ID, "node": fmt.Sprint(to)}, nil)
 	if err != nil {
-		return skipped{err} // Raft may refuse, and does while others are away
+		return skipped{err} // Raft may reject the transfer, for example while nodes are down
 	}
 	return nil
 }
 
 // end ends an event.
-func (r *runner) end(ctx context.Context, h *happening) error {
-	r.active = slices.DeleteFunc(r.active, func(o *happening) bool { return o == h })
+func (r *runner) end(ctx context.Context, h *activeEvent) error {
+	r.active = slices.DeleteFunc(r.active, func(o *activeEvent) bool { return o == h })
 	r.rewire()
 	strikes := uint64(0)
 	for _, i := range h.nodes {
@@ -467,14 +465,14 @@ func (r *runner) end(ctx context.Context, h *happening) error {
 			}
 		case scenario.Kill, scenario.Stop:
 			n.stopped = false
-			if err := errors.Join(r.backup(i), r.cluster.Launch(i)); err != nil {
+			if err := errors.Join(r.saveDataDir(i), r.cluster.Launch(i)); err != nil {
 				return err
 			}
 		case scenario.Drain:
-			r.have("undrain", i, false)
+			r.requestChange("undrain", i, false)
 		case scenario.Replace:
-			r.have("remove", i, true)
-			if err := r.forget(i, &h.Event); err != nil {
+			r.requestChange("remove", i, true)
+			if err := r.loseData(i, &h.Event); err != nil {
 				return err
 			}
 		}
@@ -487,8 +485,8 @@ func (r *runner) end(ctx context.Context, h *happening) error {
 	return nil
 }
 
-// strikes asks a node how often a fault has struck. A node that is gone does not
-// know any more.
+// strikes returns how often an injected fault has triggered, or 0 if the node is down or has
+// restarted.
 func (r *runner) strikes(ctx context.Context, node int, id uint64) uint64 {
 	var s status
 	if r.call(ctx, r.admin[node], "GET", "/api/v1/chaos", nil, &s) != nil {
@@ -502,7 +500,7 @@ func (r *runner) strikes(ctx context.Context, node int, id uint64) uint64 {
 	return 0
 }
 
-// heal ends all events and faults and starts what does not run.
+// heal ends all events, clears injected faults and starts the nodes that are not running.
 func (r *runner) heal(ctx context.Context) error {
 	for _, h := range slices.Clone(r.active) {
 		if err := r.end(ctx, h); err != nil {
@@ -514,13 +512,13 @@ func (r *runner) heal(ctx context.Context) error {
 	}
 	for _, i := range r.members() {
 		if err := r.call(ctx, r.admin[i], "DELETE", "/api/v1/chaos/faults", nil, nil); err != nil {
-			r.opts.Logf("could not clear the faults of %s: %v", r.name(i), err) // it is starting: it has none
+			r.opts.Logf("could not clear the faults of %s: %v", r.name(i), err) // a node that is starting has none
 		}
 	}
-	return r.look(ctx)
+	return r.supervise(ctx)
 }
 
-// recover waits until everything works again.
+// recover waits until the cluster has fully recovered. Exceeding a limit is a violation.
 func (r *runner) recover(ctx context.Context, healed time.Time) error {
 	limit := time.Duration(r.s.Limits.Recover)
 	for _, step := range []struct {
@@ -530,11 +528,11 @@ func (r *runner) recover(ctx context.Context, healed time.Time) error {
 	}{
 		{"all partitions to accept writes", time.Duration(r.s.Limits.Resume), func(ctx context.Context) error { return r.awaitWrites(ctx, healed, limit) }},
 		{"all nodes to be ready", limit, r.allReady},
-		{"all replicas and cluster changes to complete", limit, r.allWhole},
+		{"all replicas and cluster changes to complete", limit, r.allReplicated},
 		{"the upgrade to finish", limit, r.upgraded},
 		{"all nodes to agree on the leaders", limit, r.sameLeaders},
-		{"the doctor findings to clear", limit, r.sound},
-		{"leaders and data to be balanced", limit, r.even},
+		{"the doctor findings to clear", limit, r.checkDoctor},
+		{"leaders and data to be balanced", limit, r.checkBalance},
 	} {
 		bounded, cancel := context.WithDeadline(ctx, healed.Add(step.limit))
 		err := await(bounded, func() error { return step.check(bounded) })
@@ -551,7 +549,7 @@ func (r *runner) recover(ctx context.Context, healed time.Time) error {
 }
 
 func (r *runner) allReady(ctx context.Context) error {
-	if err := r.look(ctx); err != nil {
+	if err := r.supervise(ctx); err != nil {
 		return err
 	}
 	for _, i := range r.members() {
@@ -562,10 +560,10 @@ func (r *runner) allReady(ctx context.Context) error {
 	return nil
 }
 
-// bugs are what no node may ever log.
+// bugs are strings that must never appear in a node's log.
 var bugs = []string{`"message":"bug:`, "panic:", "DATA RACE", "fatal error:", "concurrent map", `"level":"fatal"`, `"level":"panic"`, "invariant violated"}
 
-// scanLogs looks for lines that must not be in the ends of the nodes' logs.
+// scanLogs records a violation for each line of the nodes' log tails that contains one of bugs.
 func (r *runner) scanLogs() {
 	if r.cluster == nil {
 		return

@@ -29,8 +29,8 @@ func TestAFaultMayStrikeBeforeItsAnswer(t *testing.T) {
 		}
 	}()
 	r := &runner{ids: []int32{1}, admin: []string{ln.Addr().String()}, access: new(cluster.Access), nodes: make([]nodeState, 1)}
-	h := func(kind string) *happening {
-		return &happening{
+	h := func(kind string) *activeEvent {
+		return &activeEvent{
 			Event: scenario.Event{Fault: &scenario.Fault{Target: "disk/wal", Fault: kind}, For: time.Second},
 			nodes: []int{0}, ids: make(map[int]uint64),
 		}

@@ -12,12 +12,12 @@ import (
 	"chronik/chaos/history"
 )
 
-// absent is why a fault does not strike a node: what it aims at is not there.
+// absent is the error of a node on which a fault's target matches nothing.
 type absent struct{ error }
 
-// injectSomewhere injects a fault into the chosen nodes. If any node will do, it is one that
-// has what the fault aims at.
-func (r *runner) injectSomewhere(ctx context.Context, h *happening) error {
+// injectSomewhere injects a fault into the chosen nodes. If the scenario allows any node and the
+// target matches nothing on the chosen one, it tries the others.
+func (r *runner) injectSomewhere(ctx context.Context, h *activeEvent) error {
 	chosen := h.nodes
 	err := r.inject(ctx, h)
 	for i := range r.nodes {
@@ -31,7 +31,7 @@ func (r *runner) injectSomewhere(ctx context.Context, h *happening) error {
 	}
 	if missed, ok := errors.AsType[absent](err); ok {
 		r.absent[h.Fault] = missed.Error()
-		return skipped{err} // nothing may be led there now, or no group coordinated
+		return skipped{err} // the node may currently lead nothing, or coordinate no group
 	}
 	if err == nil {
 		r.struck[h.Fault] = true
@@ -39,9 +39,9 @@ func (r *runner) injectSomewhere(ctx context.Context, h *happening) error {
 	return err
 }
 
-// blameAbsent fails a run that has never found what one of its faults aims at: it has not
-// tested what it says.
-func (r *runner) blameAbsent() {
+// failUnmatchedTargets records a violation for each fault whose target never matched, because the
+// run has then not tested what the scenario claims.
+func (r *runner) failUnmatchedTargets() {
 	for i := range r.s.Faults {
 		f := &r.s.Faults[i]
 		if why := r.absent[f]; why != "" && !r.struck[f] {
@@ -50,9 +50,9 @@ func (r *runner) blameAbsent() {
 	}
 }
 
-// inject lets the chaos agents of the event's nodes do it. Those without what it aims at are
-// no longer among them.
-func (r *runner) inject(ctx context.Context, h *happening) error {
+// inject sends the fault to the event's nodes, and removes from the event those on which the target
+// matches nothing.
+func (r *runner) inject(ctx context.Context, h *activeEvent) error {
 	f := h.Fault
 	var hit []int
 	var missed error
@@ -75,7 +75,7 @@ func (r *runner) inject(ctx context.Context, h *happening) error {
 		case err != nil && strings.Contains(err.Error(), "no actor matches"):
 			missed = absent{err}
 			continue
-		case f.Ends() && brokeOff(err): // it struck before the node could answer
+		case f.Ends() && brokeOff(err): // the node exited before it could respond
 		case err != nil && r.nodes[i].down == 0 && r.ready(ctx, r.admin[i]) == "":
 			return fmt.Errorf("%s: %w", r.name(i), err)
 		case err != nil:
@@ -92,7 +92,7 @@ func (r *runner) inject(ctx context.Context, h *happening) error {
 	return nil
 }
 
-// brokeOff tells that a node was asked and ended without an answer.
+// brokeOff reports whether the connection closed between request and response.
 func brokeOff(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
 }

@@ -13,9 +13,10 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// backup keeps what a node that does not run has on its disk, if the scenario sets nodes back.
-// One that lacks data is about to become another member: its old place is no one to return to.
-func (r *runner) backup(i int) error {
+// saveDataDir copies the data directory of a stopped node if the scenario has a set-back fault. It
+// skips a node that is still recovering lost data, because that node is about to rejoin as a new
+// member.
+func (r *runner) saveDataDir(i int) error {
 	for f := range r.s.Faults {
 		if r.s.Faults[f].Fault == scenario.SetBack && r.nodes[i].partial.IsZero() {
 			return errors.Join(os.RemoveAll(r.backupDir(i)), os.CopyFS(r.backupDir(i), os.DirFS(r.cluster.Dir(i))))
@@ -26,8 +27,9 @@ func (r *runner) backup(i int) error {
 
 func (r *runner) backupDir(i int) string { return r.cluster.Dir(i) + ".backup" }
 
-// forget kills a node, lets it lose data, starts it again, and counts it as down until it is whole.
-func (r *runner) forget(i int, e *scenario.Event) error {
+// loseData kills a node, destroys or rolls back its data and restarts it. The node counts as down
+// until it has recovered.
+func (r *runner) loseData(i int, e *scenario.Event) error {
 	dir := r.cluster.Dir(i)
 	if _, err := os.Stat(r.backupDir(i)); e.Fault.Fault == scenario.SetBack && err != nil {
 		return skipped{fmt.Errorf("%s has not been stopped yet, so there is no older copy of its data", r.name(i))}
@@ -56,10 +58,10 @@ func (r *runner) forget(i int, e *scenario.Event) error {
 	return r.cluster.Launch(i)
 }
 
-// identityFile says who a node is.
+// identityFile holds a node's identity.
 const identityFile = "node.json"
 
-// loseLog does what an unmounted volume or a wrong copy leaves of a data directory.
+// loseLog removes the WAL in one of three ways, as an unmounted volume or an incomplete copy would.
 func loseLog(dir string, draw uint64) error {
 	path := filepath.Join(dir, "wal")
 	switch draw % 3 {
@@ -77,22 +79,23 @@ func loseLog(dir string, draw uint64) error {
 	return err
 }
 
-// mend notices which nodes that have lost data are whole again, and those that take too long.
-func (r *runner) mend(ctx context.Context) {
+// trackRecovery checks the nodes that have lost data. It notes those that have recovered and
+// reports those that take too long.
+func (r *runner) trackRecovery(ctx context.Context) {
 	for _, i := range r.members() {
 		n := &r.nodes[i]
 		if n.partial.IsZero() || time.Since(n.looked) < time.Second {
 			continue
 		}
 		n.looked = time.Now()
-		why := r.partial(ctx, i)
+		why := r.missingData(ctx, i)
 		took := time.Since(n.partial).Round(time.Second)
 		switch limit := time.Duration(r.s.Limits.Recover); {
 		case why == "":
 			r.opts.Logf("%s has recovered its data %v after %s", r.name(i), took, n.lost)
 		case took > limit && !n.late:
 			r.violate(history.Stuck, "%s has not recovered from %s within %v of its last fault: %s", r.name(i), n.lost, limit, why)
-			n.late = true // and it stays the one that is down
+			n.late = true // it still counts as down
 			continue
 		default:
 			continue
@@ -102,8 +105,8 @@ func (r *runner) mend(ctx context.Context) {
 	}
 }
 
-// partial tells what a node lacks that had lost data, empty if nothing.
-func (r *runner) partial(ctx context.Context, i int) string {
+// missingData returns why a node has not yet recovered its lost data, or "" if it has.
+func (r *runner) missingData(ctx context.Context, i int) string {
 	if why := r.ready(ctx, r.admin[i]); why != "" {
 		return why
 	}
@@ -125,14 +128,14 @@ func (r *runner) partial(ctx context.Context, i int) string {
 	return "it has no replica"
 }
 
-// place is where a shard has a replica.
+// place identifies a replica of a shard.
 type place struct {
 	shard uint64
 	node  int32
 }
 
-// replicated fails unless every shard has as many replicas as it should, and all were seen in
-// sync, now or before.
+// replicated fails unless every shard has enough voters and every replica has been seen in sync,
+// now or in an earlier call with the same seen.
 func (r *runner) replicated(d *adminapi.Cluster, seen map[place]bool) error {
 	for i := range d.Shards {
 		for _, rep := range d.Shards[i].Replicas {
@@ -159,15 +162,15 @@ func (r *runner) replicated(d *adminapi.Cluster, seen map[place]bool) error {
 	return nil
 }
 
-// allWhole fails while a node lacks data that it had lost, a replica is behind, or a change
-// is not done that was asked for.
-func (r *runner) allWhole(ctx context.Context) error {
-	if err := r.look(ctx); err != nil {
+// allReplicated fails while a node is recovering lost data, a replica lags, or a requested change
+// or move is unfinished.
+func (r *runner) allReplicated(ctx context.Context) error {
+	if err := r.supervise(ctx); err != nil {
 		return err
 	}
 	for _, i := range r.members() {
 		if n := &r.nodes[i]; !n.partial.IsZero() {
-			return fmt.Errorf("%s: %s", r.name(i), r.partial(ctx, i))
+			return fmt.Errorf("%s: %s", r.name(i), r.missingData(ctx, i))
 		}
 	}
 	if err := r.unfinished(); err != nil || r.cluster == nil {
@@ -180,11 +183,11 @@ func (r *runner) allWhole(ctx context.Context) error {
 	if len(d.Moves) > 0 {
 		return fmt.Errorf("%d partitions are still moving between shards", len(d.Moves))
 	}
-	return r.replicated(d, r.level) // on a busy machine there is always one that is late
+	return r.replicated(d, r.level) // on a busy machine some replica always lags
 }
 
-// sound fails if a node finds anything wrong, and the scenario asks that none does.
-func (r *runner) sound(ctx context.Context) error {
+// checkDoctor fails if Limits.Sound is set and a node has a doctor finding.
+func (r *runner) checkDoctor(ctx context.Context) error {
 	if !r.s.Limits.Sound {
 		return nil
 	}

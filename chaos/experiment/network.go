@@ -8,7 +8,7 @@ import (
 	"chronik/chaos/scenario"
 )
 
-// rewire makes the network what the events in force want it to be.
+// rewire applies the active network faults.
 func (r *runner) rewire() {
 	if r.net == nil {
 		return
@@ -22,7 +22,7 @@ func (r *runner) rewire() {
 	r.net.Impair(ways)
 }
 
-// impair adds what an event does to the ways from and to a node.
+// impair adds an event's effect on the links from and to a node.
 func impair(ways map[cluster.Way]cluster.Impairment, e *scenario.Event, node int, members []int) {
 	f := e.Fault
 	wrong := cluster.Impairment{Cut: f.Fault != scenario.Far, Delay: time.Duration(f.Delay), Loss: f.Probability}

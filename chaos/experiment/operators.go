@@ -20,42 +20,42 @@ import (
 	"chronik/chaos/history"
 )
 
-// chore is a change of the cluster that a person has asked for, such as to drain a node.
-// It is asked for again and again until it is done, as the commands do.
-type chore struct {
+// change is an operator's request, such as draining a node. Like the command line, the run repeats
+// the request until the cluster reports it done.
+type change struct {
 	action string
-	node   string // broker id; empty for changes of the whole cluster
+	node   string // node ID; empty for changes of the whole cluster
 	force  bool
 	cancel context.CancelFunc
-	done   chan struct{} // closed when it is done or given up
+	done   chan struct{} // closed when the change is done or canceled
 
 	mu      sync.Mutex
 	waiting string // what it waits for, or why the last attempt failed
 }
 
-// chorePause is the time between two attempts.
-const chorePause = 500 * time.Millisecond
+// changePause is the time between two attempts.
+const changePause = 500 * time.Millisecond
 
-func (c *chore) String() string {
+func (c *change) String() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return strings.TrimSpace(fmt.Sprintf("%s %s: %s", c.action, c.node, c.waiting))
 }
 
-func (c *chore) note(waiting string) {
+func (c *change) note(waiting string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.waiting = waiting
 }
 
-// have starts a change. What was under way for the same node is given up: people change
-// their minds, too.
-func (r *runner) have(action string, node int, force bool) {
-	c := &chore{action: action, force: force, done: make(chan struct{})}
+// requestChange starts a change, and cancels any unfinished change of the same node, as an operator
+// might. node is an index, or -1 for the whole cluster.
+func (r *runner) requestChange(action string, node int, force bool) {
+	c := &change{action: action, force: force, done: make(chan struct{})}
 	if node >= 0 {
 		c.node = strconv.Itoa(int(r.cluster.ID(node)))
 	}
-	r.chores = slices.DeleteFunc(r.chores, func(o *chore) bool {
+	r.changes = slices.DeleteFunc(r.changes, func(o *change) bool {
 		if o.node != c.node {
 			return false
 		}
@@ -63,7 +63,7 @@ func (r *runner) have(action string, node int, force bool) {
 		<-o.done
 		return true
 	})
-	r.chores = append(r.chores, c)
+	r.changes = append(r.changes, c)
 	var ctx context.Context
 	ctx, c.cancel = context.WithCancel(r.ctx)
 	admin := slices.Clone(r.admin)
@@ -71,7 +71,7 @@ func (r *runner) have(action string, node int, force bool) {
 		defer close(c.done)
 		for n := 0; !r.attempt(ctx, c, admin[n%len(admin)]); n++ {
 			select {
-			case <-time.After(chorePause):
+			case <-time.After(changePause):
 			case <-ctx.Done():
 				return
 			}
@@ -79,8 +79,8 @@ func (r *runner) have(action string, node int, force bool) {
 	}()
 }
 
-// attempt asks one node, and tells if the change is done.
-func (r *runner) attempt(ctx context.Context, c *chore, addr string) bool {
+// attempt sends the request to one node and reports whether the change is done.
+func (r *runner) attempt(ctx context.Context, c *change, addr string) bool {
 	var p adminapi.Progress
 	args := map[string]any{}
 	if c.node != "" {
@@ -89,7 +89,7 @@ func (r *runner) attempt(ctx context.Context, c *chore, addr string) bool {
 	err := r.call(ctx, addr, "POST", "/api/v1/cluster/"+c.action, args, &p)
 	switch {
 	case err != nil && strings.Contains(err.Error(), "there is no node"):
-		return true // it was removed, or one with a new disk has taken its place
+		return true // the node was removed, or replaced by one with a new disk
 	case err != nil:
 		c.note(err.Error())
 	default:
@@ -98,12 +98,12 @@ func (r *runner) attempt(ctx context.Context, c *chore, addr string) bool {
 	return err == nil && p.Done
 }
 
-// retire has nodes go for good that are drained.
+// retire stops and removes the retiring nodes that have been drained.
 func (r *runner) retire(ctx context.Context) error {
 	for _, i := range r.members() {
 		id := strconv.Itoa(int(r.cluster.ID(i)))
-		drains := func(c *chore) bool { return c.node == id && !c.finished() }
-		if !r.nodes[i].leaving || slices.ContainsFunc(r.chores, drains) {
+		drains := func(c *change) bool { return c.node == id && !c.finished() }
+		if !r.nodes[i].leaving || slices.ContainsFunc(r.changes, drains) {
 			continue
 		}
 		r.opts.Logf("%s is drained; stopping and removing it", r.name(i))
@@ -111,16 +111,16 @@ func (r *runner) retire(ctx context.Context) error {
 			return err
 		}
 		r.cluster.Dismiss(i)
-		r.have("remove", i, false)
+		r.requestChange("remove", i, false)
 	}
 	return nil
 }
 
-func (c *chore) finished() bool { return closed(c.done) }
+func (c *change) finished() bool { return closed(c.done) }
 
-// unfinished returns the changes that are not done yet.
+// unfinished returns an error that describes the first unfinished change, if any.
 func (r *runner) unfinished() error {
-	for _, c := range r.chores {
+	for _, c := range r.changes {
 		if !c.finished() {
 			return errors.New(c.String())
 		}
@@ -128,7 +128,7 @@ func (r *runner) unfinished() error {
 	return nil
 }
 
-// move gives a partition other replicas, or now and then a move up that may be under way.
+// move reassigns a random partition. One time in four it cancels that partition's move instead.
 func (r *runner) move(ctx context.Context, draw uint64) error {
 	cl, err := r.target.Client()
 	if err != nil {
@@ -136,7 +136,7 @@ func (r *runner) move(ctx context.Context, draw uint64) error {
 	}
 	defer cl.Close()
 	rng := rand.New(rand.NewPCG(draw, 3))
-	var nodes []int32 // none gives a move up
+	var nodes []int32 // empty cancels the move
 	if rng.IntN(4) > 0 {
 		members := r.members()
 		for _, n := range rng.Perm(len(members)) {
@@ -153,12 +153,12 @@ func (r *runner) move(ctx context.Context, draw uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
 	if err := reassign(ctx, cl, p, nodes); err != nil {
-		return skipped{err} // one of the nodes may have gone a moment ago, or nothing moves
+		return skipped{err} // a node may just have been removed, or there is no move to cancel
 	}
 	return nil
 }
 
-// reassign asks for other replicas of a partition; without nodes it gives a move up.
+// reassign requests new replicas for a partition. Without nodes it cancels the partition's move.
 func reassign(ctx context.Context, cl *kgo.Client, p history.Partition, nodes []int32) error {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	rt := kmsg.NewAlterPartitionAssignmentsRequestTopic()

@@ -113,10 +113,10 @@ func (r *runner) endRollout(ctx context.Context) error {
 		r.rollout.left = nil
 	}
 	for r.rollout != nil {
-		if err := r.look(ctx); err != nil {
+		if err := r.supervise(ctx); err != nil {
 			return err
 		}
-		if sleep(ctx, lookInterval); ctx.Err() != nil {
+		if sleep(ctx, superviseInterval); ctx.Err() != nil {
 			return errInterrupted
 		}
 	}
@@ -135,7 +135,7 @@ func (r *runner) upgrade() {
 	}
 	r.opts.Logf("all nodes run the new binary; raising the feature level")
 	r.upgrading = true
-	r.have("upgrade", -1, false)
+	r.requestChange("upgrade", -1, false)
 }
 
 // upgraded fails until an upgrade run has reached the highest feature level of the new binary.
@@ -155,7 +155,7 @@ func (r *runner) upgraded(ctx context.Context) error {
 			continue
 		}
 		if r.unfinished() == nil {
-			r.have("upgrade", -1, false) // a rebalance may have taken its place
+			r.requestChange("upgrade", -1, false) // a rebalance may have taken its place
 		}
 		return fmt.Errorf("the feature level is %d, node %d supports %d", d.Level, n.ID, n.MaxLevel)
 	}

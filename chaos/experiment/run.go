@@ -18,31 +18,32 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// Options say what to run.
+// Options configure a run.
 type Options struct {
 	Scenario *scenario.Scenario
 	Seed     uint64
-	// Only are the ids of the schedule's events that happen; nil means all.
+	// Only lists the IDs of the scheduled events to execute; nil means all.
 	Only []int
-	// Binary is the built program.
+	// Binary is the path of the chronik binary.
 	Binary string
 	// UpgradeFrom is an older binary that forms the cluster. Every restart uses Binary, and the
 	// feature level is raised once all nodes run it.
 	UpgradeFrom string
 	// Dir holds the nodes' data. Default: a temporary directory that is removed.
 	Dir string
-	// Bootstrap and Admin are the addresses of a running cluster to break, instead
-	// of one that is started. Its nodes are neither started nor stopped.
+	// Bootstrap and Admin are the addresses of a running cluster to use instead of starting one.
+	// The run neither starts nor stops its nodes.
 	Bootstrap, Admin []string
-	// Command is what a person types to repeat the run, without seed and events.
+	// Command is the command line that repeats the run, without --seed and --faults.
 	Command string
-	// Enough ends the faults before their time once it is closed. What happened until then is checked.
+	// Closing Enough ends the faults early. The run up to that point is still checked.
 	Enough <-chan struct{}
-	// Logf is told what happens.
+	// Logf receives progress messages.
 	Logf func(format string, args ...any)
 }
 
-// runner is a run under way. Its methods belong to one goroutine.
+// runner is a run in progress. Its methods are called from one goroutine. They identify nodes by
+// index; see [runner.name] for messages.
 type runner struct {
 	opts   Options
 	ctx    context.Context //nolint:containedctx // of the run: what it starts outlasts the step that does
@@ -54,8 +55,8 @@ type runner struct {
 	prod   *producers
 	cons   *consumers
 	topics *topics
-	txns   *transactions // nil without
-	keyed  *keyed        // nil without
+	txns   *transactions // nil if the scenario has none
+	keyed  *keyed        // nil if the scenario has none
 
 	backups   *backups // nil before the first one
 	rollout   *rollout // nil unless one is in progress
@@ -63,40 +64,40 @@ type runner struct {
 	flipped   []flippedByte
 	upgrading bool // the feature level is being raised, or was
 
-	cluster *cluster.Cluster // nil for a running one
-	access  *cluster.Access  // to its nodes
+	cluster *cluster.Cluster // nil if the cluster was already running
+	access  *cluster.Access  // credentials
 	net     *cluster.Network // nil unless the scenario needs one
-	admin   []string         // by node number
-	ids     []int32          // broker ids by node number, of a running cluster
+	admin   []string         // admin API addresses by node index
+	ids     []int32          // node IDs by index, of a running cluster
 	labels  map[int32]string // configured names by node ID, of a running cluster
 	nodes   []nodeState
-	active  []*happening
-	chores  []*chore
-	level   map[place]bool // replicas that were in sync once all was healed
-	watched chan struct{}  // closed when the watch of leaders has ended
+	active  []*activeEvent
+	changes []*change
+	level   map[place]bool // replicas seen in sync after the faults ended
+	watched chan struct{}  // closed when watchLeaders has returned
 	out     *report.Report
 	extra   []history.Violation
 
-	struck map[*scenario.Fault]bool   // injected faults that did
-	absent map[*scenario.Fault]string // those that did not find what they aim at, and how the node said so
+	struck map[*scenario.Fault]bool   // injected faults that matched their target
+	absent map[*scenario.Fault]string // those that did not, with the node's message
 }
 
 // nodeState is what the run has done to a node.
 type nodeState struct {
-	down    int  // events that disable it
+	down    int  // number of active events that disable it
 	stopped bool // killed or stopped, to be started again
-	paused  int  // events that pause it
-	doomed  bool // it may end by itself
-	leaving bool // it is drained, to go for good
+	paused  int  // number of active events that pause it
+	doomed  bool // an injected fault may make it exit
+	leaving bool // it is being drained and will be removed
 
-	partial time.Time // when one that lacks data that it had lost was hit last; zero: it lacks none
-	late    bool      // that is longer ago than it may take, and was told
-	lost    string    // how it lost them
-	looked  time.Time // for whether it still does
+	partial time.Time // time of its last fault while it recovers lost data; otherwise zero
+	late    bool      // its recovery has exceeded the limit, which was reported
+	lost    string    // the fault that destroyed its data
+	looked  time.Time // when its recovery was last checked
 }
 
-// Run carries out a run. The error is why it could not be carried out; what it has
-// found is in the report, which may be nil with an error.
+// Run executes a scenario. An error means that the run could not be completed, and there is no
+// report then. Violations are in the report and are not an error.
 func Run(ctx context.Context, opts Options) (*report.Report, error) {
 	s := opts.Scenario
 	r := &runner{
@@ -154,7 +155,7 @@ func (o *Options) repeat() string {
 	return c + " --faults " + strings.Join(ids, ",")
 }
 
-// form starts the cluster, or finds out about the running one.
+// form starts the cluster, or attaches to the running one.
 func (r *runner) form(ctx context.Context) error {
 	seeds := r.opts.Bootstrap
 	if len(r.opts.Admin) == 0 {
@@ -179,7 +180,7 @@ func (r *runner) form(ctx context.Context) error {
 		for i := range r.cluster.Size() {
 			r.admin = append(r.admin, r.cluster.Addr(i, "admin"))
 		}
-	} else if err := r.meet(ctx); err != nil {
+	} else if err := r.attach(ctx); err != nil {
 		return err
 	}
 	r.nodes = make([]nodeState, len(r.admin))
@@ -191,9 +192,9 @@ func (r *runner) form(ctx context.Context) error {
 	return nil
 }
 
-// meet asks the nodes of a running cluster who they are, and if they let
-// themselves be broken.
-func (r *runner) meet(ctx context.Context) error {
+// attach checks that the scenario can run on an existing cluster whose nodes allow fault injection,
+// and learns their IDs.
+func (r *runner) attach(ctx context.Context) error {
 	if r.s.Locked {
 		return fmt.Errorf("scenario %s needs a secured cluster that the run starts itself; omit --bootstrap and --admin", r.s.Name)
 	}
@@ -224,7 +225,7 @@ func (r *runner) meet(ctx context.Context) error {
 	return nil
 }
 
-// work is all of a run between the start of the nodes and their end.
+// work starts the load, executes the faults, waits for recovery and verifies the result.
 func (r *runner) work(ctx context.Context) error {
 	if err := r.startClients(ctx); err != nil {
 		return err
@@ -304,9 +305,9 @@ func (r *runner) startClients(ctx context.Context) error {
 	return nil
 }
 
-// awaitCommits waits until the group has committed an offset of every partition
-// that is watched. Faults that begin while its first rebalance is under way can
-// keep it from reading until they end, and then nothing is learnt about commits.
+// awaitCommits waits until the group has committed an offset for every probed partition. Faults
+// that begin during its first rebalance could keep it from consuming at all, and the run would then
+// not test commits.
 func (r *runner) awaitCommits(ctx context.Context, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -320,7 +321,7 @@ func (r *runner) awaitCommits(ctx context.Context, limit time.Duration) error {
 	})
 }
 
-// members returns the numbers of the nodes that were not removed for good.
+// members returns the indexes of the nodes that have not been removed.
 func (r *runner) members() []int {
 	if r.cluster != nil {
 		return r.cluster.Members()
@@ -332,13 +333,13 @@ func (r *runner) members() []int {
 	return all
 }
 
-// beginLimit is how long everything may take to work before anything is broken.
+// beginLimit bounds each wait for the clients to make progress before the first fault.
 const beginLimit = 3 * time.Minute
 
-// leadersInterval is the time between two looks at who leads.
+// leadersInterval is the time between two samples of partition leadership.
 const leadersInterval = 500 * time.Millisecond
 
-// watchLeaders notes who leads what, as any node that answers sees it.
+// watchLeaders samples partition leadership for the report, from any node that responds.
 func (r *runner) watchLeaders(ctx context.Context, seeds []string) {
 	defer close(r.watched)
 	tick := time.NewTicker(leadersInterval)
@@ -370,8 +371,7 @@ func (r *runner) watchLeaders(ctx context.Context, seeds []string) {
 	}
 }
 
-// awaitWrites waits until something was written to every partition that is
-// watched, after a moment.
+// awaitWrites waits until every probed partition has acknowledged a record after since.
 func (r *runner) awaitWrites(ctx context.Context, since time.Time, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -384,8 +384,8 @@ func (r *runner) awaitWrites(ctx context.Context, since time.Time, limit time.Du
 	})
 }
 
-// await repeats a check until it is content or ctx ends, and returns its last
-// complaint from before then.
+// await repeats check until it succeeds or ctx is done. In that case it returns the last error from
+// before ctx was done.
 func await(ctx context.Context, check func() error) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -406,12 +406,12 @@ func await(ctx context.Context, check func() error) error {
 	}
 }
 
-// errInterrupted ends a run that a person has ended.
+// errInterrupted is the error of a run that the user has canceled.
 var errInterrupted = errors.New("interrupted")
 
-// close ends the clients and the nodes, whatever state they are in.
+// close stops the clients and the nodes, whatever state they are in.
 func (r *runner) close(ctx context.Context) {
-	for _, c := range r.chores {
+	for _, c := range r.changes {
 		c.cancel()
 		<-c.done
 	}

@@ -2,16 +2,16 @@ package experiment
 
 import "slices"
 
-// Shrink returns a small part of ids for which fails still tells true, by delta
-// debugging (Zeller, Hildebrandt: Simplifying and Isolating Failure-Inducing
-// Input). It returns all of them if fails is not true for all. No single id can be
-// left out of the result, as far as fails can be trusted. An error of fails ends it.
+// Shrink returns a small subset of ids for which fails still returns true, by delta debugging
+// (Zeller, Hildebrandt: Simplifying and Isolating Failure-Inducing Input). If fails is
+// deterministic, no single ID can be removed from the result. Shrink returns ids if the full set
+// does not fail, and stops at the first error.
 func Shrink(ids []int, fails func(ids []int) (bool, error)) ([]int, error) {
 	if bad, err := fails(ids); err != nil || !bad {
 		return ids, err
 	}
 	if bad, err := fails([]int{}); err != nil || bad {
-		return []int{}, err // it fails without any
+		return []int{}, err // it fails without any fault
 	}
 	parts := 2
 	for len(ids) > 1 {

@@ -11,8 +11,7 @@ import (
 	"chronik/chaos/history"
 )
 
-// sameLeaders fails unless every node knows a leader of every partition, and all know the
-// same (R9).
+// sameLeaders fails unless all nodes report the same leader for every partition (R9).
 func (r *runner) sameLeaders(ctx context.Context) error {
 	var first map[history.Partition]int32
 	for _, node := range r.seeds() {
@@ -32,7 +31,7 @@ func (r *runner) sameLeaders(ctx context.Context) error {
 	return nil
 }
 
-// seeds returns where the present members serve Kafka.
+// seeds returns the Kafka addresses of the current members.
 func (r *runner) seeds() []string {
 	if r.cluster != nil {
 		return r.cluster.Seeds()
@@ -40,12 +39,12 @@ func (r *runner) seeds() []string {
 	return r.target.Seeds
 }
 
-// unevenBytes are not worth a move.
+// unevenBytes is an imbalance too small to be worth a move.
 const unevenBytes = 2 << 20
 
-// even fails unless leaders and bytes are spread evenly, if the scenario asks for it: leaders
-// of shards as far as whole shards allow, those of partitions and the bytes to within a fifth.
-func (r *runner) even(ctx context.Context) error {
+// checkBalance fails if Limits.Even is set and the cluster is unbalanced. Shard leaders must be as
+// even as whole shards allow; partition leaders and bytes must be within 20% of the mean.
+func (r *runner) checkBalance(ctx context.Context) error {
 	if !r.s.Limits.Even {
 		return nil
 	}
@@ -85,12 +84,12 @@ func (r *runner) even(ctx context.Context) error {
 	if under := r.unfinished(); under != nil {
 		return fmt.Errorf("%w; in progress: %w", err, under)
 	}
-	r.have("rebalance", -1, false) // what was asked for before may have been undone by a node that went
+	r.requestChange("rebalance", -1, false) // removing a node may have undone an earlier rebalance
 	return err
 }
 
-// uneven fails if a node has more or less than the mean by more than some and, with fifth, by
-// more than a fifth.
+// uneven fails if a node deviates from the mean by more than some. If fifth is set, the tolerance
+// is at least 20% of the mean.
 func uneven(what string, by map[int32]int64, fifth bool, some int64) error {
 	total, nodes := int64(0), int64(len(by))
 	for _, n := range by {
@@ -107,11 +106,11 @@ func uneven(what string, by map[int32]int64, fifth bool, some int64) error {
 	return nil
 }
 
-// leadLimit is how long the leaders may take to go to the node whose disk is to be read.
+// leadLimit bounds the leadership transfers of lead.
 const leadLimit = 10 * time.Second
 
-// lead has a node lead all data shards of which it has a replica, so that what is read then
-// comes from its disk.
+// lead transfers to a node the leadership of all data shards that it replicates, so that later
+// reads come from its disk.
 func (r *runner) lead(ctx context.Context, i int) error {
 	ctx, cancel := context.WithTimeout(ctx, leadLimit)
 	defer cancel()

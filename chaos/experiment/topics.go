@@ -20,25 +20,25 @@ import (
 	"chronik/chaos/workload"
 )
 
-// topics are administrators at work: they create, grow, delete and describe the same
-// topics at the same time, through whatever node, and write down what they are told.
+// topics runs admin clients that concurrently create, grow, delete and describe the same topics
+// through random nodes, and records the responses.
 type topics struct {
 	target  *workload.Target
 	log     *metadata.Log
 	refused *refusals
-	prefix  string       // of the topics' names, which no earlier run has used
+	prefix  string       // of the topic names; unique to the run
 	asked   atomic.Int64 // requests of all administrators
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 }
 
 const (
-	// administrators work at once, so that what they ask for overlaps.
+	// administrators is the number of concurrent clients, so that requests overlap.
 	administrators = 3
-	// asksPerTopic is how often a topic is asked about before it is left alone: its
-	// history must stay short enough to be searched.
+	// asksPerTopic is the number of requests before the clients move to the next topic. It keeps
+	// each history short enough for the linearizability check.
 	asksPerTopic = 40
-	// topicsKept is how many topics are left alone before the oldest is deleted.
+	// topicsKept is the number of finished topics kept before the oldest is deleted.
 	topicsKept = 5
 	// adminPause is the time between two requests of an administrator.
 	adminPause = 200 * time.Millisecond
@@ -86,7 +86,7 @@ func (a *topics) run(ctx context.Context, rng *rand.Rand) {
 		case 4, 5:
 			a.change(ctx, node, name, metadata.Delete, 0)
 		default:
-			if told, err := tell(ctx, node, name); err == nil {
+			if told, err := fetchMetadata(ctx, node, name); err == nil {
 				a.log.Saw(name, told[name])
 			}
 		}
@@ -95,8 +95,8 @@ func (a *topics) run(ctx context.Context, rng *rand.Rand) {
 
 func (a *topics) name(n int) string { return fmt.Sprintf("%s%d", a.prefix, n) }
 
-// change asks a node once. A client that repeats what was not answered would not know
-// which of its requests it is told about.
+// change sends one request without retries: with retries, a response could not be attributed to one
+// attempt.
 func (a *topics) change(ctx context.Context, node *kgo.Broker, name string, action metadata.Action, partitions int32) {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
@@ -149,13 +149,13 @@ func (a *topics) request(name string, action metadata.Action, partitions int32) 
 	default:
 		req, t := kmsg.NewPtrDeleteTopicsRequest(), kmsg.NewDeleteTopicsRequestTopic()
 		t.Topic = &name
-		req.TopicNames, req.Topics, req.TimeoutMillis = []string{name}, append(req.Topics, t), timeout // which one counts is for the version to say
+		req.TopicNames, req.Topics, req.TimeoutMillis = []string{name}, append(req.Topics, t), timeout // the request version decides which field is used
 		return req
 	}
 }
 
-// tell asks a node about topics, or about all of them.
-func tell(ctx context.Context, node *kgo.Broker, names ...string) (map[string]metadata.Answer, error) {
+// fetchMetadata requests the metadata of the named topics, or of all topics, from one node.
+func fetchMetadata(ctx context.Context, node *kgo.Broker, names ...string) (map[string]metadata.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	req := kmsg.NewPtrMetadataRequest()
@@ -182,12 +182,10 @@ func tell(ctx context.Context, node *kgo.Broker, names ...string) (map[string]me
 	return told, nil
 }
 
-// agreeLimit is how long the nodes may take to agree on the topics once nobody
-// changes them.
+// agreeLimit is how long the nodes may take to agree on the topics after the last change.
 const agreeLimit = 2 * time.Minute
 
-// finish ends the administrators, waits until all nodes tell the same of the topics,
-// and checks all that was told.
+// finish stops the clients, waits until all nodes report the same topics, and checks the history.
 func (a *topics) finish(ctx context.Context, nodes []string, logf func(string, ...any)) []history.Violation {
 	a.close()
 	bounded, cancel := context.WithTimeout(ctx, agreeLimit)
@@ -214,7 +212,7 @@ func (a *topics) finish(ctx context.Context, nodes []string, logf func(string, .
 	return wrong
 }
 
-// agreed returns what all nodes tell of the topics, and an error if they differ.
+// agreed returns the topics that all nodes report, or an error if they differ.
 func (a *topics) agreed(ctx context.Context, nodes []string) (told map[string]metadata.Answer, err error) {
 	for _, seed := range nodes {
 		one := *a.target
@@ -223,7 +221,7 @@ func (a *topics) agreed(ctx context.Context, nodes []string) (told map[string]me
 		if err != nil {
 			return nil, err
 		}
-		now, err := tell(ctx, cl.SeedBrokers()[0])
+		now, err := fetchMetadata(ctx, cl.SeedBrokers()[0])
 		cl.Close()
 		if err != nil {
 			return nil, fmt.Errorf("node at %s: %w", seed, err)

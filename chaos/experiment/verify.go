@@ -10,15 +10,15 @@ import (
 	"chronik/chaos/report"
 )
 
-// Times to wait before something counts as stuck.
+// Timeouts after which the cluster counts as stuck.
 const (
 	flushLimit = 2 * time.Minute
 	readLimit  = 5 * time.Minute
 )
 
-// verify ends the load, lets the group read to the end, and compares everything
-// with the logs: as the present leaders have them, and as each of the nodes has them while
-// another one is stopped.
+// verify stops the load, lets the group consume to the end and compares the history with the logs.
+// It reads them once from the current leaders, and then from each node while another one is
+// stopped.
 func (r *runner) verify(ctx context.Context) error {
 	r.finalBackup(ctx)
 	r.out.Gaps = r.measureGaps()
@@ -45,10 +45,10 @@ func (r *runner) verify(ctx context.Context) error {
 	r.verifyReplicas(ctx)
 	r.scanLogs()
 	if r.stuck() {
-		return nil // reading would not get on either
+		return nil // reading would hang too
 	}
-	<-r.watched                // the last who uses the target
-	r.target.Seeds = r.seeds() // of the founders all may be gone, or about to be stopped
+	<-r.watched                // watchLeaders is the last other user of the target
+	r.target.Seeds = r.seeds() // the founders may all be removed, or about to be stopped
 	r.opts.Logf("reading all records back")
 	if done, err := r.readAll(ctx); done || err != nil || r.cluster == nil {
 		return err
@@ -69,7 +69,7 @@ func (r *runner) stuck() bool {
 	})
 }
 
-// measureGaps looks at how long partitions could not be written to.
+// measureGaps summarizes how long partitions were unwritable, and checks Limits.Unavailable.
 func (r *runner) measureGaps() report.Gaps {
 	now := time.Now()
 	all := r.gaps.Take(now)
@@ -101,7 +101,7 @@ func (r *runner) finishProducers(ctx context.Context) error {
 	return nil
 }
 
-// finishConsumers waits until the group was given everything that is in the logs.
+// finishConsumers waits until the group has received every record in the logs.
 func (r *runner) finishConsumers(ctx context.Context) error {
 	limit := time.Duration(r.s.Limits.Recover)
 	bounded, cancel := context.WithTimeout(ctx, limit)
@@ -135,8 +135,8 @@ func (r *runner) finishConsumers(ctx context.Context) error {
 	return nil
 }
 
-// readWithout stops a node, has the next one lead, reads all logs, and starts it again. Done
-// tells that something is wrong.
+// readWithout stops a node, transfers leadership to the next one, reads all logs and restarts the
+// node. done reports that verification has failed.
 func (r *runner) readWithout(ctx context.Context, i int) (done bool, err error) {
 	alone := len(r.members()) == 1
 	if err := r.stop(ctx, i); err != nil {
@@ -163,8 +163,8 @@ func (r *runner) readWithout(ctx context.Context, i int) (done bool, err error) 
 	return done, err
 }
 
-// readAll reads everything back and compares it with the history. Done tells that
-// something is wrong.
+// readAll reads all logs and compares them with the history. done reports that verification has
+// failed.
 func (r *runner) readAll(ctx context.Context) (done bool, err error) {
 	bounded, cancel := context.WithTimeout(ctx, readLimit)
 	defer cancel()
@@ -198,7 +198,7 @@ func (r *runner) readAll(ctx context.Context) (done bool, err error) {
 func (r *runner) summarize() {
 	out := r.out
 	out.Counts = r.h.Counts()
-	if out.Reads == 0 { // the logs could not be read: what clients noticed still counts
+	if out.Reads == 0 { // the logs could not be read; violations that clients observed still count
 		out.Violations = r.h.Noted()
 	}
 	if r.keyed != nil {

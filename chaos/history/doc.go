@@ -1,10 +1,8 @@
-// Package history records what clients of a running cluster did and saw, and
-// checks it against what the logs hold in the end.
+// Package history records what the clients of a cluster sent and observed, and checks it against
+// the final logs.
 //
-// A test writes down every record sent, every acknowledgement, every record
-// delivered to a consumer, and every watermark and committed offset observed.
-// At the end it reads the partitions from their first offset and asks
-// [History.Check] for what must not be: lost, changed, repeated, reordered or
-// unknown records, holes, and marks that went back. The package knows nothing
-// of any broker: it works for whatever speaks in partitions and offsets.
+// A test records every record sent, acknowledged or consumed, and every high watermark and
+// committed offset observed. At the end it reads each partition from its first offset and calls
+// [History.Check], which reports lost, changed, duplicated, reordered and unknown records, offset
+// gaps, and watermarks that decreased. The package is independent of any broker.
 package history

@@ -1,21 +1,17 @@
-// Package metadata records what a cluster was asked about topics and what it
-// answered, and checks that one order of events explains all of it.
+// Package metadata records topic requests and their responses, and checks that one order of events
+// explains them all.
 //
-// What is promised, and so checked:
+// It checks these guarantees:
 //
-//   - An answer to a change, be it a success or a refusal, was true at one moment
-//     between the request and the answer, whatever node was asked. Changes are
-//     linearizable (Herlihy and Wing, 1990).
-//   - A change without an answer, or with one that says it took too long, may have
-//     happened, may happen later, or never will.
-//   - A node that is asked which topics there are tells what was true once, perhaps
-//     long ago: it answers from its own copy, which follows the leader's. It never
-//     tells what was not true by then.
-//   - When the cluster is left alone all nodes tell the same, and that is what the
-//     changes have led to.
+//   - Changes are linearizable (Herlihy and Wing, 1990): a response, whether success or rejection,
+//     was true at some moment between request and response, whichever node served it.
+//   - A change that got no response, or timed out, may have happened, may happen later, or may
+//     never happen.
+//   - A Metadata response may be stale, because a node answers from its own replica, but it
+//     describes a state that existed before the response.
+//   - Once changes stop, all nodes report the same topics, which are the result of those changes.
 //
-// Topics do not depend on each other, so each has a history of its own. The search
-// for an order is porcupine's.
+// Topics are independent, so each has its own history. Porcupine searches for the order.
 package metadata
 
 import (

@@ -1,4 +1,4 @@
-// Package neighbours runs clients that waste what a node has, all of them at once, beside one
-// that behaves. It measures how long the latter waits, how much memory the node takes, and
-// what of the others stays when they are gone.
+// Package neighbours is the noisy neighbour test. It runs clients that waste a node's resources
+// alongside well-behaved ones, and measures the latency of the latter, the node's memory, and what
+// the node still holds after the wasteful clients have disconnected.
 package neighbours

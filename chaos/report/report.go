@@ -1,5 +1,4 @@
-// Package report tells what came of a chaos run: to a terminal, to programs as
-// JSON, and to people as a page of HTML that needs nothing but itself.
+// Package report formats the result of a chaos run as text, JSON or a self-contained HTML page.
 package report
 
 import (
@@ -11,8 +10,8 @@ import (
 	"chronik/chaos/scenario"
 )
 
-// Report is the result of a run. It is what JSON readers get: fields keep their
-// names and meaning, and new ones may be added.
+// Report is the result of a run. Its JSON fields keep their names and meanings; new ones may be
+// added.
 type Report struct {
 	Scenario *scenario.Scenario `json:"scenario"`
 	Seed     uint64             `json:"seed"`
@@ -20,32 +19,32 @@ type Report struct {
 	// Command repeats the run.
 	Command string    `json:"command"`
 	Began   time.Time `json:"began"`
-	// Took is all of the run in seconds.
+	// Took is the duration of the whole run in seconds.
 	Took float64 `json:"took_seconds"`
-	// Healed is when the faults were over, in seconds since the timeline begins.
+	// Healed is when the last fault ended, in seconds on the timeline.
 	Healed float64 `json:"healed_seconds"`
-	// Recovered is how long it took from there until everything worked.
+	// Recovered is the time from then until the cluster had recovered.
 	Recovered  float64             `json:"recovered_seconds"`
 	Counts     history.Counts      `json:"counts"`
 	Read       int                 `json:"read"`          // records in the logs at the end
 	Reads      int                 `json:"reads"`         // how often the logs were read, each time from other nodes
-	Maybe      int                 `json:"indeterminate"` // records that failed and are in the logs all the same: allowed
+	Maybe      int                 `json:"indeterminate"` // records reported as failed that are in the logs, which is allowed
 	Events     []Event             `json:"events"`
 	Violations []history.Violation `json:"violations"`
 	// Keyed shows what the topics with random configurations went through; nil without them.
 	Keyed *history.KeyedCounts `json:"keyed,omitempty"`
-	// Limited tells that the producers stopped early, because there were as many
-	// records as the checker has room for.
+	// Limited reports that the producers stopped early because the checker reached its record
+	// limit.
 	Limited bool `json:"limited"`
-	// Refused are the errors that clients were given, by their text.
+	// Refused counts the errors that clients received, by message.
 	Refused map[string]int `json:"refused"`
 	// Gaps are how long partitions could not be written to, in seconds.
 	Gaps  Gaps    `json:"gaps"`
 	Slots []Slot  `json:"timeline"`
 	Leads []Leads `json:"leaders"`
-	// Logs are the ends of the nodes' logs, for a file of its own.
+	// Logs holds the tails of the nodes' logs, which are written to a separate file.
 	Logs string `json:"-"`
-	// Nodes are the broker ids in the order of the run's node numbers.
+	// Nodes maps node indexes to the node IDs at the end of the run.
 	Nodes []int32 `json:"nodes"`
 }
 
@@ -68,7 +67,7 @@ type Event struct {
 	Began   float64 `json:"began"`    // seconds since the timeline begins
 	Ended   float64 `json:"ended"`
 	Seed    uint64  `json:"seed"`
-	// Strikes is how often an injected fault has struck.
+	// Strikes is how often an injected fault triggered.
 	Strikes uint64 `json:"strikes"`
 	// Skipped is why it did not happen.
 	Skipped string `json:"skipped,omitempty"`
@@ -77,7 +76,7 @@ type Event struct {
 // SlotLength is the time that a Slot stands for.
 const SlotLength = 250 * time.Millisecond
 
-// Slot is a stretch of the timeline, as clients saw it.
+// Slot is an interval of the timeline as clients observed it.
 type Slot struct {
 	At        float64 `json:"at"` // seconds since the timeline begins
 	Acked     int     `json:"acked"`
@@ -90,7 +89,7 @@ type Slot struct {
 // Leads is how many partitions each node led at a time.
 type Leads struct {
 	At   float64       `json:"at"`
-	By   map[int32]int `json:"by"`   // broker id
+	By   map[int32]int `json:"by"`   // by node ID
 	None int           `json:"none"` // partitions without a known leader
 }
 

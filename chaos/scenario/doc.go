@@ -1,8 +1,7 @@
-// Package scenario describes chaos runs: the nodes and clients, the faults, and
-// what must hold. A scenario is YAML; a typo in it is an error that names its line.
+// Package scenario parses the YAML description of a chaos run: nodes, clients, faults and limits.
 //
-// A scenario and a seed make a schedule: the events with their times, lengths and
-// draws. The same scenario and seed make the same schedule, whatever happens in
-// the run. Which node leads at an event's time is not known before, so an event
-// says which node it wants, and its draw chooses among those that fit.
+// A scenario and a seed determine a schedule: a list of events with their times, durations and
+// random draws. The schedule does not depend on what happens in the run. Leadership is not known in
+// advance, so an event names a role, such as leader, and its draw selects among the nodes that have
+// that role when it happens.
 package scenario

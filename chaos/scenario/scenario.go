@@ -18,79 +18,78 @@ import (
 	"chronik/protocol/text"
 )
 
-// Scenario is what a run does.
+// Scenario describes a chaos run.
 type Scenario struct {
-	// Name in lower case with dashes: what is broken.
+	// Name consists of lower case words joined by dashes.
 	Name string `yaml:"name" json:"name"`
-	// Breaks says in a sentence what is broken and what must hold.
+	// Breaks describes the faults and what must hold.
 	Breaks string `yaml:"breaks" json:"breaks"`
 	// Nodes of the cluster. Default 3.
 	Nodes int `yaml:"nodes" json:"nodes"`
-	// Flags of 'chronik start' beyond those that the run needs.
+	// Flags are additional flags of 'chronik start'.
 	Flags []string `yaml:"flags" json:"flags,omitempty"`
-	// Locked has all connections encrypted and everybody log in, with rules in force.
+	// Locked starts a secured cluster: TLS, authentication and ACLs.
 	Locked bool `yaml:"locked" json:"locked,omitempty"`
-	// Duration of the faults, before everything is healed. Default 20 s.
+	// Duration is how long faults are injected. Default 20 s.
 	Duration Duration `yaml:"duration" json:"duration"`
-	// Topics and their numbers of partitions. Default: one called orders with 6.
+	// Topics maps topic names to partition counts. Default: orders with 6.
 	Topics map[string]int32 `yaml:"topics" json:"topics"`
 	Load   Load             `yaml:"load" json:"load"`
 	Faults []Fault          `yaml:"faults" json:"faults"`
 	Limits Limits           `yaml:"limits" json:"limits"`
 }
 
-// Load is the clients.
+// Load describes the clients.
 type Load struct {
-	// Producers that are idempotent and repeat what is not answered. Default 4.
+	// Producers are idempotent and retry. Default 4.
 	Producers *int `yaml:"producers" json:"producers,omitempty"`
-	// Synchronous producers are idempotent and wait for each record's answer. Default 2.
+	// Synchronous producers are idempotent and wait for each record's acknowledgement. Default 2.
 	Synchronous *int `yaml:"synchronous" json:"synchronous,omitempty"`
-	// Plain producers are not idempotent and repeat: at least once. Default 1.
+	// Plain producers are not idempotent and retry: at least once. Default 1.
 	Plain *int `yaml:"plain" json:"plain,omitempty"`
-	// Once producers are not idempotent and never repeat a record. Default 1.
+	// Once producers are not idempotent and never retry: at most once. Default 1.
 	Once *int `yaml:"once" json:"once,omitempty"`
-	// Rate is the records per second of each producer that does not wait for
-	// answers. Default 400.
+	// Rate is the records per second of each producer that does not wait for acknowledgements.
+	// Default 400.
 	Rate int `yaml:"rate" json:"rate"`
 	// RecordBytes is the mean size of a record. Default 200.
 	RecordBytes int `yaml:"record-bytes" json:"record_bytes"`
 	// Consumers are the members of a group. Default 2.
 	Consumers *int `yaml:"consumers" json:"consumers,omitempty"`
-	// Churn lets a member of the group leave and another join this often. Default: never.
+	// Churn is the mean time after which a group member leaves and another joins. Default: never.
 	Churn Duration `yaml:"churn" json:"churn,omitempty"`
-	// Transactions is how many clients write transactions, and how many copy what is
-	// committed, each record once. Default: none. The cluster needs level 2.
+	// Transactions is the number of transactional producers, and also of clients that copy the
+	// committed records exactly once. Default: none. It requires feature level 2.
 	Transactions int `yaml:"transactions" json:"transactions,omitempty"`
 	// Keyed is the number of topics whose configuration is drawn from the seed: compaction,
 	// timestamps and segment sizes. Clients overwrite and delete their keys, inside and outside of
 	// transactions, and trim them. Every replica is compared with a model. Default: none.
 	Keyed int `yaml:"keyed" json:"keyed,omitempty"`
-	// Admin creates, describes and deletes topics all the time.
+	// Admin adds clients that constantly create, describe and delete topics.
 	Admin bool `yaml:"admin" json:"admin,omitempty"`
-	// Patient leaves the clients' own times between retries as they are. Else they come
-	// back quickly, and it is the cluster that gaps measure.
+	// Patient keeps the clients' default retry backoff. Otherwise they retry quickly, so that gaps
+	// measure the cluster rather than the backoff.
 	Patient bool `yaml:"patient" json:"patient,omitempty"`
 }
 
-// Limits are what must hold besides that nothing is lost.
+// Limits are the conditions that a run checks in addition to data integrity.
 type Limits struct {
-	// Unavailable is the longest time that a partition may not be written to,
-	// while faults are in force. Default 30 s.
+	// Unavailable is the longest time that a partition may be unwritable. Default 30 s.
 	Unavailable Duration `yaml:"unavailable" json:"unavailable"`
-	// Resume is the longest time until all partitions are written to again, once all is
-	// healed. Default: Recover.
+	// Resume is the longest time after the last fault until all partitions accept writes. Default:
+	// Recover.
 	Resume Duration `yaml:"resume" json:"resume"`
-	// Recover is the longest time until everything works again, once all is
-	// healed, and until a node that has lost data has them again. Default 60 s.
+	// Recover is the longest time after the last fault until the cluster has fully recovered. It
+	// also limits how long a node may take to recover lost data. Default 60 s.
 	Recover Duration `yaml:"recover" json:"recover"`
 	// Stable is the longest time for which a transaction may hold back read_committed consumers
 	// after the last fault. Default 15 s.
 	Stable Duration `yaml:"stable" json:"stable"`
-	// Sound asks that 'chronik doctor check' finds nothing wrong any more then.
+	// Sound requires that 'chronik doctor check' has no findings after recovery.
 	Sound bool `yaml:"sound" json:"sound,omitempty"`
-	// Even asks that leaders and bytes are spread evenly over the nodes then.
+	// Even requires that leaders and bytes are balanced across the nodes after recovery.
 	Even bool `yaml:"even" json:"even,omitempty"`
-	// Unrefused asks that no producer that repeats is told that a record failed.
+	// Unrefused requires that no retrying producer gets an error for a record.
 	Unrefused bool `yaml:"unrefused" json:"unrefused,omitempty"`
 	// Down is how many nodes may be dead, paused or cut off at a time. Default: a minority.
 	Down *int `yaml:"down" json:"down,omitempty"`
@@ -99,16 +98,17 @@ type Limits struct {
 	MinRecords int `yaml:"min-records" json:"min_records"`
 }
 
-// Fault is a kind of event of the schedule.
+// Fault describes a series of events in the schedule.
 type Fault struct {
 	// Fault is one of the node faults below, or one that 'chronik chaos inject' knows, with a target.
 	Fault string `yaml:"fault" json:"fault"`
-	// Node is who is hit: any, leader (of a partition), follower, controller, all
-	// or a number from 0. Default any.
+	// Node selects the node: any, leader (of a partition), follower, controller, all, or an index.
+	// Indexes count from 0 in the order in which the run starts the nodes, or of --admin; they are
+	// not node IDs. Default any.
 	Node string `yaml:"node" json:"node,omitempty"`
 	// Target of an injected fault.
 	Target string `yaml:"target" json:"target,omitempty"`
-	// First is when it happens first. Default: Every.
+	// First is the mean time of the first event. Default: Every.
 	First Duration `yaml:"first" json:"first,omitempty"`
 	// Every is the mean time between two events. Default: only one.
 	Every Duration `yaml:"every" json:"every,omitempty"`
@@ -116,8 +116,8 @@ type Fault struct {
 	Times int `yaml:"times" json:"times,omitempty"`
 	// For is how long each lasts. Default 1 to 3 s.
 	For Range `yaml:"for" json:"for"`
-	// Outlived has each last until all partitions were written to again, at least: the
-	// others must carry on without the node.
+	// Outlived extends each event until all partitions have been written to again, so the remaining
+	// nodes must take over.
 	Outlived bool `yaml:"outlived" json:"outlived,omitempty"`
 
 	// As in 'chronik chaos inject'; delay and probability are also those of a far node.
@@ -130,26 +130,26 @@ type Fault struct {
 	By          Duration `yaml:"by" json:"by,omitempty"`
 }
 
-// The faults of nodes that a run carries out itself. Others are injected.
+// The faults that a run executes itself. Faults with a target are injected through the admin API.
 const (
-	Kill     = "kill"     // kill -9, started again when its time is over
+	Kill     = "kill"     // SIGKILL; restarted when the event ends
 	Pause    = "pause"    // SIGSTOP, and SIGCONT
-	Stop     = "stop"     // SIGTERM, started again when its time is over
+	Stop     = "stop"     // SIGTERM; restarted when the event ends
 	Join     = "join"     // a new node joins and stays
-	Transfer = "transfer" // leaders of some shards are moved to other nodes
+	Transfer = "transfer" // the leadership of one shard is transferred
 
-	Drain     = "drain"     // the node is drained, and may have leaders and replicas again when the time is over
-	Replace   = "replace"   // the node is drained; when the time is over it is removed, and a new one with its addresses joins
+	Drain     = "drain"     // the node is drained, and undrained when the event ends
+	Replace   = "replace"   // the node is drained; when the event ends it is removed and a new node joins at its addresses
 	Rebalance = "rebalance" // leaders, replicas and bytes are spread evenly
-	Move      = "move"      // a partition gets other replicas, or a move is given up
-	Retire    = "retire"    // the node is drained, stopped and removed for good
+	Move      = "move"      // a partition is reassigned, or its move is canceled
+	Retire    = "retire"    // the node is drained, stopped and removed
 
-	ExchangeKeys = "exchange-keys" // the next step from the nodes' certificates and gossip keys to new ones
+	ExchangeKeys = "exchange-keys" // the next step of rotating certificates and gossip keys
 
-	// The node dies, and comes back without all that it knew. These last until it is whole again.
-	LoseLog  = "lose-log"  // the folder of its log is empty or missing, or all but its identity is
-	LoseDisk = "lose-disk" // it has a new, empty disk
-	SetBack  = "set-back"  // it has its data of an earlier stop
+	// The node is killed and restarts with data missing. It counts as down until it has recovered.
+	LoseLog  = "lose-log"  // the WAL directory is empty or missing, or only the identity file is left
+	LoseDisk = "lose-disk" // the data directory is empty
+	SetBack  = "set-back"  // the data directory is a copy from an earlier stop
 
 	Corrupt = "corrupt" // a byte of a sealed segment is flipped; --scrub-interval decides when the node notices
 	Backup  = "backup"  // the keyed and transactional topics are backed up, restored and checked
@@ -160,16 +160,16 @@ const (
 	RollDisks   = "roll-disks"   // each node returns with an empty disk
 	RollNodes   = "roll-nodes"   // each node returns with an empty disk and new peer addresses
 
-	// Packets are lost between machines, which the nodes are then: each has a network namespace.
-	// Clients still reach a node that others do not.
-	Isolate = "isolate" // the node and the others do not hear each other
-	Mute    = "mute"    // what it sends to others is lost
-	Deafen  = "deafen"  // what others send to it is lost
-	Part    = "part"    // it and one other node do not hear each other
-	Far     = "far"     // what it sends, also to clients, is late and now and then lost
+	// Network faults run each node in its own network namespace. Clients can still reach a node
+	// that its peers cannot.
+	Isolate = "isolate" // packets between the node and its peers are dropped
+	Mute    = "mute"    // packets from the node to its peers are dropped
+	Deafen  = "deafen"  // packets from its peers to the node are dropped
+	Part    = "part"    // packets between the node and one peer are dropped
+	Far     = "far"     // packets from the node, also to clients, are delayed and sometimes dropped
 )
 
-// networkFaults need a network that the run carries itself.
+// networkFaults need network namespaces.
 var networkFaults = []string{Isolate, Mute, Deafen, Part, Far}
 
 // nodeFaults are those without a target.
@@ -178,16 +178,16 @@ var nodeFaults = append([]string{
 	Corrupt, Backup, RollRestart, RollDisks, RollNodes,
 }, networkFaults...)
 
-// Network tells if the scenario needs a network that the run carries itself.
+// Network reports whether the scenario needs network namespaces.
 func (s *Scenario) Network() bool {
 	return slices.ContainsFunc(s.Faults, func(f Fault) bool { return f.OfNetwork() })
 }
 
-// OfNetwork tells if the fault loses or delays packets between nodes.
+// OfNetwork reports whether the fault drops or delays packets between nodes.
 func (f *Fault) OfNetwork() bool { return !f.Injected() && slices.Contains(networkFaults, f.Fault) }
 
-// Forgets tells if the node comes back without all that it knew. Until it has that from the others, they
-// must stay up.
+// Forgets reports whether the node restarts with data missing. The other nodes must stay up until
+// it has replicated that data.
 func (f *Fault) Forgets() bool {
 	return !f.Injected() && slices.Contains([]string{LoseLog, LoseDisk, SetBack}, f.Fault)
 }
@@ -197,10 +197,10 @@ func (f *Fault) Rolls() bool {
 	return !f.Injected() && slices.Contains([]string{RollRestart, RollDisks, RollNodes}, f.Fault)
 }
 
-// Injected tells if the fault is one that a node's chaos agent carries out.
+// Injected reports whether the fault is injected through a node's admin API.
 func (f *Fault) Injected() bool { return f.Target != "" }
 
-// Disables tells if the fault takes a node out of the cluster while it lasts.
+// Disables reports whether the fault takes a node out of the cluster while it lasts.
 func (f *Fault) Disables() bool {
 	switch {
 	case !f.Injected():
@@ -215,7 +215,7 @@ func (f *Fault) Disables() bool {
 	return false
 }
 
-// Ends tells if the node ends itself because of the fault, or may.
+// Ends reports whether the fault may make the node exit.
 func (f *Fault) Ends() bool {
 	return f.Injected() && (f.Fault == "error" || f.Fault == "fsync-error" || f.Fault == "torn-write" || strings.HasPrefix(f.Target, "process") && f.Fault == "kill")
 }
@@ -233,7 +233,7 @@ func (d *Duration) UnmarshalText(b []byte) error {
 // MarshalText implements encoding.TextMarshaler.
 func (d Duration) MarshalText() ([]byte, error) { return []byte(time.Duration(d).String()), nil }
 
-// Range is a time between two, such as 1s..3s.
+// Range is a range of durations, such as 1s..3s.
 type Range struct{ Min, Max time.Duration }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
@@ -259,8 +259,7 @@ func (r Range) MarshalText() ([]byte, error) {
 	return []byte(r.Min.String() + ".." + r.Max.String()), nil
 }
 
-// Parse reads a scenario, fills in the defaults and checks it. The error names
-// the line or the field.
+// Parse reads a scenario, fills in the defaults and validates it. Errors name the line and the key.
 func Parse(raw []byte) (*Scenario, error) {
 	raw, err := text.Decode(raw)
 	if err != nil {
@@ -347,7 +346,7 @@ func (s *Scenario) fill() {
 	}
 }
 
-// Limits of what a scenario may ask for: a run must end, and fit the machine.
+// Upper bounds that keep a run finite and small enough for one machine.
 const (
 	nodesMax     = 9
 	durationMax  = 24 * time.Hour

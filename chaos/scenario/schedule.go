@@ -11,15 +11,15 @@ import (
 type Event struct {
 	// ID counts the schedule's events from 1, by time.
 	ID int
-	// Fault is what happens; it belongs to the scenario.
+	// Fault points into the scenario.
 	Fault *Fault
 	At    time.Duration // after the faults began
 	For   time.Duration
-	// Draw chooses among the nodes that fit, and seeds the fault.
+	// Draw selects among the matching nodes and seeds the fault.
 	Draw uint64
 }
 
-// Schedule returns the events that follow from a seed, by time.
+// Schedule returns the events for a seed, ordered by time.
 func (s *Scenario) Schedule(seed uint64) []Event {
 	var out []Event
 	for i := range s.Faults {
@@ -45,7 +45,7 @@ func (s *Scenario) Schedule(seed uint64) []Event {
 	return out
 }
 
-// spread returns half to one and a half of d.
+// spread returns a random duration between 0.5 and 1.5 times d.
 func spread(rng *rand.Rand, d time.Duration) time.Duration {
 	if d <= 0 {
 		return 0

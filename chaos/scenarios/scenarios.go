@@ -1,5 +1,4 @@
-// Package scenarios holds the chaos scenarios that the program ships with. Each is
-// named after what it breaks.
+// Package scenarios embeds the built-in chaos scenarios.
 package scenarios
 
 import (
@@ -20,7 +19,7 @@ var files embed.FS
 func Names() []string {
 	entries, err := files.ReadDir(".")
 	if err != nil {
-		return nil // a directory of an embedded file system can be read
+		return nil // reading an embedded directory cannot fail
 	}
 	names := make([]string, 0, len(entries))
 	for _, e := range entries {

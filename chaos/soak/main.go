@@ -1,18 +1,17 @@
-// Command soak keeps a cluster of three nodes under load for hours, lets clients,
-// topics and groups come and go, breaks it all the time, and looks for what piles up.
+// Command soak runs a three-node cluster for hours under load, churn and faults, and looks for
+// leaks.
 //
-// The time is made of rounds, each of which is a chaos run on the same cluster with
-// topics of its own: everything that clients were told is checked at its end, and the
-// topics are deleted. Then the nodes' figures are taken: heap, goroutines, open files,
-// disk. One node is killed and started again and again. The others live as long as
-// the soak does: what grows there after the warm-up is a leak.
+// It runs in rounds. Each round is a chaos run on the same cluster with its own topics, which are
+// verified and then deleted. After each round it samples the nodes' heap, goroutines, open files
+// and disk usage. One node is killed and restarted repeatedly. The other two run throughout, so
+// growth on them after the warm-up is a leak.
 //
-//	go run ./chaos/soak -for 24h                  a line of figures each hour
-//	go run ./chaos/soak -for 90s -report 10s      shortened
+//	go run ./chaos/soak -for 24h                  one line of statistics per hour
+//	go run ./chaos/soak -for 90s -report 10s      a short run
 //
-// The directory holds the nodes' data and soak.json with all rounds. A soak that was
-// interrupted goes on from there when it is started again in the same directory.
-// Exit code 1 tells that something was found; the reports of such rounds stay.
+// The directory holds the nodes' data and soak.json, which records all rounds. An interrupted soak
+// test resumes when it is started in the same directory. The exit code is 1 if a problem was found;
+// the reports of failed rounds are kept.
 package main
 
 import (

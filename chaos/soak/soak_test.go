@@ -55,6 +55,6 @@ func TestDamagedReportIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "soak.json"), []byte("{"), 0o600))
 	err := run(t.Context(), options{total: time.Second, length: time.Second, dir: dir, binary: "unused"})
-	require.ErrorContains(t, err, "report of the earlier part")
+	require.ErrorContains(t, err, "report of the earlier rounds")
 	require.ErrorContains(t, run(t.Context(), options{}), "must be more than 0")
 }

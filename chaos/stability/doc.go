@@ -1,3 +1,3 @@
-// Package stability holds the stability suite: eight tests of a real cluster of
-// three nodes, from its clean start to a group that reads everything once.
+// Package stability is an end-to-end test of a three-node cluster, from a clean start through load
+// to a consumer group that reads every record once.
 package stability

@@ -1,4 +1,4 @@
-// Package workload is where the clients of a broken cluster work: its topics, who leads
-// them and what is in their logs, and how long each partition could not be written to.
-// It speaks Kafka to a list of addresses and knows nothing else.
+// Package workload has the Kafka client helpers of a chaos run. It creates topics, finds leaders,
+// reads logs back and measures how long each partition was unwritable. It uses only the Kafka
+// protocol.
 package workload

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ForgetFiles makes the kernel give up its copies of the files below dir that are on the
-// disk already. Files that go meanwhile or cannot be opened are left alone.
+// ForgetFiles evicts the clean pages of the files below dir from the page cache. It skips files
+// that it cannot open.
 func ForgetFiles(dir string) {
 	_ = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {

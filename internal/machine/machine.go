@@ -1,5 +1,5 @@
-// Package machine tells what this machine is and what processes on it take of
-// it, by /proc. Where there is no /proc, it tells nothing; it never fails.
+// Package machine reads hardware facts and the CPU and memory usage of processes from /proc. Where
+// there is no /proc, it returns zero values instead of errors.
 package machine
 
 import (

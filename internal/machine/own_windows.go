@@ -2,8 +2,8 @@ package machine
 
 import "time"
 
-// OwnCPU is not known here, where nothing is measured.
+// OwnCPU returns 0: benchmarks do not run on Windows.
 func OwnCPU() time.Duration { return 0 }
 
-// Sync is for nodes, which do not run here.
+// Sync does nothing: nodes do not run on Windows.
 func Sync() {}

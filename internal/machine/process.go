@@ -24,10 +24,10 @@ func CPU(pids []int) time.Duration {
 }
 
 func cpu(pid int) time.Duration {
-	// The command's name, in parentheses, may hold spaces.
+	// The command name, in parentheses, may contain spaces.
 	_, rest, ok := strings.Cut(read(fmt.Sprintf("/proc/%d/stat", pid)), ") ")
 	fields := strings.Fields(rest)
-	const user, system = 11, 12 // counted behind the name
+	const user, system = 11, 12 // field indexes after the name
 	if !ok || len(fields) <= system {
 		return 0
 	}
@@ -57,7 +57,7 @@ func RSS(pids []int) int64 {
 	return sum
 }
 
-// PeakRSS returns the most resident memory in bytes that a process has had.
+// PeakRSS returns the peak resident memory of a process in bytes.
 func PeakRSS(pid int) int64 {
 	for line := range strings.Lines(read(fmt.Sprintf("/proc/%d/status", pid))) {
 		if fields := strings.Fields(line); len(fields) == 3 && fields[0] == "VmHWM:" && fields[2] == "kB" {
@@ -68,8 +68,8 @@ func PeakRSS(pid int) int64 {
 	return 0
 }
 
-// Listeners returns the processes of this machine that listen at the
-// addresses, as far as this process may see them.
+// Listeners returns the IDs of the local processes that listen on the addresses, as far as this
+// process has permission to see them.
 func Listeners(addrs []string) []int {
 	inodes := make(map[string]bool)
 	for _, addr := range addrs {
@@ -101,7 +101,7 @@ func Listeners(addrs []string) []int {
 	return pids
 }
 
-// local tells if a host is this machine.
+// local reports whether host is this machine.
 func local(host string) bool {
 	ips, err := net.LookupIP(host)
 	if err != nil {

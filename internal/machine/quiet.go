@@ -11,19 +11,18 @@ import (
 )
 
 const (
-	// quietTime is longer than ext4 takes to begin with the discards of freed blocks.
+	// quietTime is longer than ext4 waits before it discards freed blocks.
 	quietTime  = 6 * time.Second
 	quietLimit = 2 * time.Minute
-	// quietFsync is what no disk needs for a block unless it has something else to do.
+	// quietFsync is longer than an idle disk takes to sync one block.
 	quietFsync = 20 * time.Millisecond
-	// quietFreed is how many bytes of memory and disk may become free meanwhile.
+	// quietFreed is how many bytes of memory and disk may be freed during quietTime.
 	quietFreed = 64 << 20
 )
 
-// AwaitQuietDisk returns true when fsyncs in dir have been fast for six seconds, while
-// hardly any memory or disk space became free, or false after two minutes in which that
-// was not so. Large files and much memory that a server gave back can stop a virtual disk
-// for half a second now and then.
+// AwaitQuietDisk waits until fsyncs in dir have been fast for six seconds while little memory or
+// disk space was freed. It returns false after two minutes. Freeing large files or much memory can
+// stall a virtual disk for half a second at a time.
 func AwaitQuietDisk(ctx context.Context, dir string) (quiet bool, err error) {
 	return awaitQuietDisk(ctx, dir, quietTime, quietLimit)
 }
@@ -62,8 +61,7 @@ func awaitQuietDisk(ctx context.Context, dir string, long, limit time.Duration) 
 	return true, nil
 }
 
-// freed returns how many bytes of memory are free, and of disks were discarded since the
-// machine started, in one sum that grows as both do.
+// freed returns the sum of free memory and of the bytes discarded on all disks since boot.
 func freed() (sum int64) {
 	if kb, _, ok := strings.Cut(field("/proc/meminfo", "MemFree"), " "); ok {
 		n, _ := strconv.ParseInt(kb, 10, 64)

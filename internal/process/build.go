@@ -11,10 +11,10 @@ import (
 	"strings"
 )
 
-// Build builds the program into dir and returns its path, with the race
-// detector if the environment variable CHRONIK_CRASH_RACE is set.
+// Build builds the chronik binary into dir and returns its path. It enables the race detector if
+// the environment variable CHRONIK_CRASH_RACE is set.
 func Build(ctx context.Context, dir string) (string, error) {
-	// A tool of the module is linked once for all who ask for it until its code changes.
+	// The go command caches a tool's binary, so all callers share one link step.
 	cmd := exec.CommandContext(ctx, "go", "tool", "-n", "chronik")
 	if os.Getenv("CHRONIK_CRASH_RACE") != "" {
 		cmd.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -race")
@@ -29,8 +29,9 @@ func Build(ctx context.Context, dir string) (string, error) {
 	if err := os.Remove(binary); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}
-	// A copy outlives a cleaning of the cache, and nobody writes to it: another go command may have
-	// the cached file open, which could not be run then. Nor may this process have: it starts others.
+	// A copy survives cleaning of the cache. Also, a file that is open for writing cannot be
+	// executed (ETXTBSY): another go command may have the cached file open, and a child of this
+	// process could inherit a descriptor. So cp makes the copy.
 	if out, err := exec.CommandContext(ctx, "cp", cached, binary).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("copy the chronik binary: %w\n%s", err, out)
 	}

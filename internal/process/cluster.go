@@ -12,8 +12,7 @@ import (
 	"time"
 )
 
-// startLimit is how long a node may take until it serves before a run counts
-// as stuck.
+// startLimit is how long a node may take to become ready or to stop.
 const startLimit = 3 * time.Minute
 
 // ClusterOptions configure a [Cluster].
@@ -48,17 +47,17 @@ type Cluster struct {
 	ctx   context.Context //nolint:containedctx // the nodes' lifetime
 }
 
-// member is one node, whether it runs or not. Only Readdress changes its addresses.
+// member is one node, running or not.
 type member struct {
 	name    string // of its data directory and rack
-	founder bool   // one of those that form the cluster
-	gone    bool   // removed from the cluster for good
+	founder bool   // it is one of the nodes that form the cluster
+	gone    bool   // removed from the cluster
 	addrs   map[string]string
 	dir     string
 	id      int32 // node ID; 0 until it was ready once
 	wiped   bool  // it has lost its data and may return with another ID
 	process *Node
-	old     bool // its process runs Options.FirstBinary
+	old     bool // its process runs ClusterOptions.FirstBinary
 }
 
 // String names the node as 'chronik cluster status' does, or by its directory until it has an ID.
@@ -69,7 +68,7 @@ func (m *member) String() string {
 	return fmt.Sprintf("node %d", m.id)
 }
 
-// listeners of a node, and their default ports, which it has in a namespace.
+// listeners are a node's listeners with their default ports, which a node on its own host uses.
 var listeners = []struct {
 	name string
 	port int
@@ -112,9 +111,8 @@ func (c *Cluster) add(founder bool) error {
 	return nil
 }
 
-// flags returns the command line of a node. A cluster of one is not told of
-// others. In a namespace a node finds its own addresses, as on a machine of its
-// own.
+// flags returns the command line of a node. A single node gets no --join. A node on its own host
+// detects its addresses, as it would in production.
 func (c *Cluster) flags(m *member) []string {
 	flags := []string{"--data-dir", m.dir}
 	for _, l := range listeners {
@@ -140,8 +138,7 @@ func (c *Cluster) flags(m *member) []string {
 	return append(flags, c.opts.Flags...)
 }
 
-// Add starts one more node, which joins the cluster, and waits until it
-// serves. It returns its number.
+// Add starts a node that joins the cluster, waits until it is ready and returns its index.
 func (c *Cluster) Add(ctx context.Context) (int, error) {
 	if err := c.add(false); err != nil {
 		return 0, err
@@ -150,8 +147,7 @@ func (c *Cluster) Add(ctx context.Context) (int, error) {
 	return i, c.Start(ctx, i)
 }
 
-// Start starts nodes that do not run, at the same time, and waits until they
-// serve.
+// Start starts stopped nodes concurrently and waits until they are ready.
 func (c *Cluster) Start(ctx context.Context, nodes ...int) error {
 	for _, i := range nodes {
 		if err := c.Launch(i); err != nil {
@@ -161,7 +157,7 @@ func (c *Cluster) Start(ctx context.Context, nodes ...int) error {
 	return c.AwaitReady(ctx, nodes...)
 }
 
-// Launch starts a node that does not run and does not wait for it.
+// Launch starts a stopped node without waiting for it.
 func (c *Cluster) Launch(i int) error {
 	m := c.nodes[i]
 	binary := c.opts.Binary
@@ -177,13 +173,14 @@ func (c *Cluster) Launch(i int) error {
 	return err
 }
 
-// Outdated returns the members that have not been restarted since they ran Options.FirstBinary.
+// Outdated returns the members that have not been restarted since they ran
+// ClusterOptions.FirstBinary.
 func (c *Cluster) Outdated() []int {
 	return slices.DeleteFunc(c.Members(), func(i int) bool { return !c.nodes[i].old })
 }
 
-// Readdress gives a stopped node new Raft and gossip addresses, as a new machine has. Its Kafka and
-// admin addresses stay, like a pod's DNS name. A node in a network namespace keeps all addresses.
+// Readdress gives a stopped node new Raft and gossip addresses, as on a new machine. Its Kafka and
+// admin addresses stay, like a pod's DNS name. A node on its own host keeps all addresses.
 func (c *Cluster) Readdress(i int) error {
 	if c.opts.Hosts != nil {
 		return nil
@@ -198,7 +195,7 @@ func (c *Cluster) Readdress(i int) error {
 	return nil
 }
 
-// AwaitReady waits until nodes serve.
+// AwaitReady waits until the nodes are ready.
 func (c *Cluster) AwaitReady(ctx context.Context, nodes ...int) error {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
@@ -231,10 +228,10 @@ func (c *Cluster) awaitReady(ctx context.Context, m *member) error {
 	return nil
 }
 
-// Kill ends nodes with SIGKILL.
+// Kill sends SIGKILL to the nodes and waits until they have exited.
 func (c *Cluster) Kill(nodes ...int) error {
 	errs := make([]error, len(nodes))
-	var wg sync.WaitGroup // at once, as far as one machine can
+	var wg sync.WaitGroup // as close to simultaneous as possible
 	for n, i := range nodes {
 		wg.Go(func() { errs[n] = c.nodes[i].process.Kill() })
 	}
@@ -242,7 +239,7 @@ func (c *Cluster) Kill(nodes ...int) error {
 	return c.describe(nodes, errs)
 }
 
-// Stop ends nodes with SIGTERM, one after the other.
+// Stop shuts the nodes down gracefully, one after the other.
 func (c *Cluster) Stop(ctx context.Context, nodes ...int) error {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
@@ -262,10 +259,10 @@ func (c *Cluster) describe(nodes []int, errs []error) error {
 	return errors.Join(errs...)
 }
 
-// Pause stops a node's threads.
+// Pause suspends a node with SIGSTOP.
 func (c *Cluster) Pause(i int) { c.nodes[i].process.Pause() }
 
-// Resume lets a paused node go on.
+// Resume continues a paused node.
 func (c *Cluster) Resume(i int) { c.nodes[i].process.Resume() }
 
 // Running reports whether a node's process has been started and has not exited.
@@ -285,7 +282,7 @@ func (c *Cluster) Reload() {
 // Size returns how many nodes there are, running or not.
 func (c *Cluster) Size() int { return len(c.nodes) }
 
-// ID returns the broker id of a node that was ready once.
+// ID returns a node's ID, or 0 if it is not known yet.
 func (c *Cluster) ID(i int) int32 {
 	if c.nodes[i].wiped {
 		return 0
@@ -296,11 +293,11 @@ func (c *Cluster) ID(i int) int32 {
 // LastID is like ID, but returns the previous ID between Forget and Learn.
 func (c *Cluster) LastID(i int) int32 { return c.nodes[i].id }
 
-// Forget lets a node that has lost its data come back as another broker. [Cluster.Learn]
-// learns which, once it serves.
+// Forget allows a node that has lost its data to return with another ID. [Cluster.Learn] records
+// that ID once the node is ready.
 func (c *Cluster) Forget(i int) { c.nodes[i].wiped = true }
 
-// Learn learns the broker id of a node that has said that it serves.
+// Learn records the ID of a node. It fails if the node is not ready.
 func (c *Cluster) Learn(i int) error {
 	m := c.nodes[i]
 	if m.process.Fact("node_id") == "" {
@@ -309,7 +306,7 @@ func (c *Cluster) Learn(i int) error {
 	return m.learn()
 }
 
-// learn notes what the ready line of a node says.
+// learn records the node ID from the ready line.
 func (m *member) learn() error {
 	id, err := strconv.ParseInt(m.process.Fact("node_id"), 10, 32)
 	if err != nil {
@@ -322,10 +319,10 @@ func (m *member) learn() error {
 	return nil
 }
 
-// Dismiss notes that a node that has stopped was removed from the cluster for good.
+// Dismiss records that a stopped node was removed from the cluster.
 func (c *Cluster) Dismiss(i int) { c.nodes[i].gone = true }
 
-// ByID returns the number of the node with that broker id, or -1.
+// ByID returns the index of the node with the given ID, or -1.
 func (c *Cluster) ByID(id int32) int {
 	for i := range c.nodes {
 		if c.ID(i) == id {
@@ -341,7 +338,7 @@ func (c *Cluster) Dir(i int) string { return c.nodes[i].dir }
 // Addr returns the address of one of a node's listeners, such as "kafka".
 func (c *Cluster) Addr(i int, listener string) string { return c.nodes[i].addrs[listener] }
 
-// Members returns the numbers of the nodes that were not removed for good.
+// Members returns the indexes of the nodes that have not been removed.
 func (c *Cluster) Members() []int {
 	var out []int
 	for i, m := range c.nodes {
@@ -352,7 +349,7 @@ func (c *Cluster) Members() []int {
 	return out
 }
 
-// Seeds returns where the members serve Kafka.
+// Seeds returns the Kafka addresses of the members.
 func (c *Cluster) Seeds() []string {
 	seeds := make([]string, 0, len(c.nodes))
 	for _, i := range c.Members() {
@@ -361,7 +358,7 @@ func (c *Cluster) Seeds() []string {
 	return seeds
 }
 
-// Check fails if a node that should run has ended by itself.
+// Check fails if one of the nodes has exited.
 func (c *Cluster) Check(nodes ...int) error {
 	for _, i := range nodes {
 		if m := c.nodes[i]; !m.process.Running() {
@@ -382,7 +379,7 @@ func (c *Cluster) Logs() string {
 	return b.String()
 }
 
-// Close kills what runs.
+// Close kills all running nodes.
 func (c *Cluster) Close() {
 	for _, m := range c.nodes {
 		if m.running() {

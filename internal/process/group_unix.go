@@ -4,8 +4,8 @@ package process
 
 import "syscall"
 
-// ownGroup keeps a terminal's Ctrl-C from a node: who started it ends it when that is due.
+// ownGroup puts a node in its own process group, so that Ctrl-C reaches only the launcher.
 func ownGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
-// killGroup also ends what the process has started, which would keep its output open.
-func (n *Node) killGroup() { _ = syscall.Kill(-n.Pid(), syscall.SIGKILL) } // its exit status tells
+// killGroup also kills the node's children, which would keep its output open.
+func (n *Node) killGroup() { _ = syscall.Kill(-n.Pid(), syscall.SIGKILL) } // Wait reports the outcome

@@ -12,26 +12,26 @@ import (
 	"syscall"
 )
 
-// Options say how a node is started.
+// Options configure one node.
 type Options struct {
-	// Command starts the program: its path, or a command in front of it (such
-	// as one that enters a network namespace) and the path.
+	// Command is the path of the binary, optionally preceded by a wrapper such as "ip netns exec
+	// NAME".
 	Command []string
-	// Flags of "start".
+	// Flags are the flags of "chronik start".
 	Flags []string
 }
 
 // Node is a running node. Methods may be called from any goroutine.
 type Node struct {
 	cmd    *exec.Cmd
-	ready  chan struct{} // closed when the process says that it serves
-	exited chan struct{} // closed when the process is gone
+	ready  chan struct{} // closed when the ready line has been read
+	exited chan struct{} // closed when the process has exited
 	log    tail
 	err    error             // of Wait; valid once exited is closed
 	facts  map[string]string // of the ready line; valid once ready is closed
 }
 
-// Start starts a process. It is killed when ctx ends.
+// Start starts a node without waiting for it. The node is killed when ctx is canceled.
 func Start(ctx context.Context, opts Options) (*Node, error) {
 	args := append(append([]string{}, opts.Command[1:]...), "start", "--log-format", "json")
 	n := &Node{
@@ -69,8 +69,8 @@ func (n *Node) watch(stdout io.Reader) {
 	close(n.exited)
 }
 
-// parseReady returns the facts of a ready line, such as kafka=127.0.0.1:9092,
-// or nil if it is another line.
+// parseReady returns the fields of a ready line, such as kafka=127.0.0.1:9092, or nil for any other
+// line.
 func parseReady(line string) map[string]string {
 	rest, ok := strings.CutPrefix(line, "chronik ready ")
 	if !ok {
@@ -85,8 +85,7 @@ func parseReady(line string) map[string]string {
 	return facts
 }
 
-// AwaitReady waits until the process serves clients. It fails if the process
-// ends before.
+// AwaitReady waits for the ready line. It fails if the process exits first.
 func (n *Node) AwaitReady(ctx context.Context) error {
 	select {
 	case <-n.ready:
@@ -116,13 +115,13 @@ func (n *Node) isReady() bool {
 	}
 }
 
-// Pid returns the process's number.
+// Pid returns the process ID.
 func (n *Node) Pid() int { return n.cmd.Process.Pid }
 
-// Exited is closed when the process is gone.
+// Exited returns a channel that is closed when the process has exited.
 func (n *Node) Exited() <-chan struct{} { return n.exited }
 
-// Running tells if the process is not gone.
+// Running reports whether the process has not exited.
 func (n *Node) Running() bool {
 	select {
 	case <-n.exited:
@@ -135,7 +134,7 @@ func (n *Node) Running() bool {
 // Log returns the end of what the process has logged.
 func (n *Node) Log() string { return n.log.String() }
 
-// Ended returns the error for a process that ended by itself; it must be gone.
+// Ended returns an error with the exit status and log tail. The process must have exited.
 func (n *Node) Ended() error {
 	err := n.err
 	if err == nil {
@@ -144,8 +143,7 @@ func (n *Node) Ended() error {
 	return fmt.Errorf("the node exited unexpectedly: %w\n%s", err, n.log.String())
 }
 
-// Kill ends the process with SIGKILL and waits until it is gone. It fails if
-// the process had ended by itself before.
+// Kill sends SIGKILL and waits for the exit. It fails if the process had already exited.
 func (n *Node) Kill() error {
 	if !n.Running() {
 		return n.Ended()
@@ -158,7 +156,7 @@ func (n *Node) Kill() error {
 	return n.Ended()
 }
 
-// endedBy tells if a signal ended the process, which must be gone.
+// endedBy reports whether signal s terminated the process, which must have exited.
 func (n *Node) endedBy(s syscall.Signal) bool {
 	e, ok := errors.AsType[*exec.ExitError](n.err)
 	if !ok {
@@ -168,12 +166,12 @@ func (n *Node) endedBy(s syscall.Signal) bool {
 	return ok && status.Signaled() && status.Signal() == s
 }
 
-// Stop ends the process with SIGTERM and waits until it is gone.
+// Stop sends SIGTERM and waits for the exit. It fails if the shutdown was not clean.
 func (n *Node) Stop(ctx context.Context) error {
 	n.signal(syscall.SIGTERM)
 	select {
 	case <-n.exited:
-		if n.err != nil && (n.isReady() || !n.endedBy(syscall.SIGTERM)) { // it may not have listened to signals yet
+		if n.err != nil && (n.isReady() || !n.endedBy(syscall.SIGTERM)) { // before it is ready, it may have no signal handler
 			return fmt.Errorf("graceful shutdown: %w\n%s", n.err, n.log.String())
 		}
 		return nil
@@ -182,8 +180,8 @@ func (n *Node) Stop(ctx context.Context) error {
 	}
 }
 
-// Reload has the process read its certificates and keys again, as soon as it has said anything:
-// the signal ends a process that does not listen to it yet.
+// Reload sends SIGHUP, which reloads certificates and keys. It waits in the background for the
+// first log output, because the signal would kill a process that has no handler yet.
 func (n *Node) Reload() {
 	go func() {
 		select {
@@ -194,11 +192,10 @@ func (n *Node) Reload() {
 	}()
 }
 
-// signal sends a signal. The process may have ended meanwhile, which its exit
-// status tells.
+// signal ignores errors: if the process has exited, Wait reports it.
 func (n *Node) signal(s syscall.Signal) { _ = n.cmd.Process.Signal(s) }
 
-// tail keeps the end of what is written to it.
+// tail keeps at least the last tailBytes written to it.
 type tail struct {
 	mu    sync.Mutex
 	buf   []byte

@@ -4,8 +4,8 @@ package process
 
 import "syscall"
 
-// Pause stops the process's threads, as a long stall of the machine does.
+// Pause suspends the process with SIGSTOP, which simulates a stalled machine.
 func (n *Node) Pause() { n.signal(syscall.SIGSTOP) }
 
-// Resume lets a paused process go on.
+// Resume continues a paused process.
 func (n *Node) Resume() { n.signal(syscall.SIGCONT) }

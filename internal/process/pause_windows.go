@@ -1,5 +1,5 @@
 package process
 
-// Pause and Resume are for nodes, which do not run here.
+// Pause and Resume do nothing: nodes do not run on Windows.
 func (*Node) Pause()  {}
 func (*Node) Resume() {}

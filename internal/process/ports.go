@@ -8,16 +8,15 @@ import (
 	"sync"
 )
 
-// Ports come in blocks, and a process that gives ports out holds the first one of
-// its block as long as it runs: several test programs at a time, which start
-// nodes that are told their ports before they listen, never give out the same.
+// Ports are allocated in blocks. A process reserves a block by listening on its first port until it
+// exits, so concurrent test binaries never hand out the same port.
 const (
 	firstPort  = 15_000
 	lastPort   = 30_000
 	blockPorts = 100
 )
 
-// ports is what this process may still give out.
+// ports is the state of this process's allocator.
 var ports struct {
 	mu     sync.Mutex
 	guards []net.Listener // on the first ports of its blocks; never closed
@@ -25,10 +24,9 @@ var ports struct {
 	end    int
 }
 
-// FreeAddr returns an address that nobody listens on and that it has not returned
-// before. Its port is below those that the system gives to outgoing connections: a
-// client that knocks at the port of a dead node may otherwise be connected to
-// itself, and keep the node from coming back.
+// FreeAddr returns an unused loopback address that it has not returned before. The port is below
+// the ephemeral range: otherwise a client that dials a dead node could connect to itself and keep
+// the node from restarting.
 func FreeAddr() (string, error) {
 	ports.mu.Lock()
 	defer ports.mu.Unlock()
@@ -51,7 +49,7 @@ func FreeAddr() (string, error) {
 	return "", fmt.Errorf("no free port: %w", last)
 }
 
-// claim takes one more block that no other process has.
+// claim reserves a random block.
 func claim() error {
 	first := firstPort + rand.IntN((lastPort-firstPort)/blockPorts)*blockPorts
 	guard, err := net.Listen("tcp", local(first))

@@ -70,7 +70,7 @@ result (for a sweep: the array results). A result holds records_per_second, mb_p
 latency_ms (p50, p90, p99, p999, max, mean, samples), percentiles, series, server_usage,
 client_usage, verified, and, depending on the workload, reads, catch_up or failover.`
 
-// benchFlags are those of all workloads.
+// benchFlags are the flags of all workloads.
 type benchFlags struct {
 	cli.ClientFlags
 	cfg          bench.Config
@@ -255,7 +255,7 @@ func (f *benchFlags) withServer(ctx context.Context) (_ *report.Report, err erro
 	return f.measure(ctx)
 }
 
-// softwareOf returns what a binary says of its version.
+// softwareOf returns the first line of a binary's version output.
 func softwareOf(ctx context.Context, binary string) string {
 	out, err := exec.CommandContext(ctx, binary, "version").Output()
 	if err != nil {
@@ -307,8 +307,7 @@ func writeFile(path string, write func(io.Writer) error) error {
 	return errors.Join(write(file), file.Close())
 }
 
-// benchProgress shows what a run does: on a terminal one line that changes,
-// elsewhere nothing.
+// benchProgress shows one updating status line on a terminal, and nothing elsewhere.
 type benchProgress struct {
 	out  io.Writer
 	live bool
@@ -352,7 +351,7 @@ func (p *benchProgress) show(line string) {
 	p.wide = len(line)
 }
 
-// end leaves the line that changes.
+// end erases the status line.
 func (p *benchProgress) end() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 	"chronik/protocol/text"
 )
 
-// groupChaos lists the commands that break things on purpose.
+// groupChaos is the help group of the fault injection commands.
 const groupChaos = "chaos"
 
 // Command returns the chaos command.
@@ -223,7 +223,7 @@ func printFaults(out io.Writer, faults []chaos.Fault) {
 	w.Render()
 }
 
-// hitsText names what a fault is in force on, if that is not too much.
+// hitsText lists the first few matches of a fault's target.
 func hitsText(hits []string) string {
 	const most = 3
 	if len(hits) == 0 {

@@ -15,14 +15,14 @@ import (
 	"chronik/cmd/chronik/internal/cli"
 )
 
-// OwnProcess breaks the process that it runs in.
+// OwnProcess injects faults into the current process.
 type OwnProcess struct{}
 
 // Kill implements chaos.Process.
 func (OwnProcess) Kill() error { return syscall.Kill(os.Getpid(), syscall.SIGKILL) }
 
-// Pause implements chaos.Process. A stopped process cannot wake itself: another
-// one, of the same program, does.
+// Pause implements chaos.Process. A stopped process cannot resume itself, so it first starts a
+// child that sends SIGCONT.
 func (OwnProcess) Pause(d time.Duration) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -39,7 +39,7 @@ func (OwnProcess) Pause(d time.Duration) error {
 	return wake.Wait()
 }
 
-// newChaosWake is what Pause starts: it lets its parent go on.
+// newChaosWake returns the hidden command that Pause starts to resume its parent.
 func newChaosWake() *cobra.Command {
 	return &cobra.Command{
 		Use: "wake PID DURATION", Hidden: true, Args: cli.Args(cobra.ExactArgs(2)), Short: "Wake the paused parent process", Example: "  chronik chaos wake 4711 5s",
@@ -54,7 +54,7 @@ func newChaosWake() *cobra.Command {
 			}
 			time.Sleep(d)
 			if os.Getppid() != pid {
-				return nil // it is gone, and its number may be another's
+				return nil // the parent has exited, and its PID may have been reused
 			}
 			return syscall.Kill(pid, syscall.SIGCONT)
 		},

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// OwnProcess is for nodes, which do not run here.
+// OwnProcess supports no faults: nodes do not run on Windows.
 type OwnProcess struct{}
 
 func (OwnProcess) Kill() error               { return errors.ErrUnsupported }

@@ -26,10 +26,10 @@ import (
 	"chronik/protocol/text"
 )
 
-// groupRuns lists the commands that start clusters and break them.
+// groupRuns is the help group of the scenario commands.
 const groupRuns = "runs"
 
-// runFlags are what the commands have that carry out runs.
+// runFlags are the flags of run and shrink.
 type runFlags struct {
 	seed             uint64
 	faults           []int
@@ -38,7 +38,7 @@ type runFlags struct {
 	keep, out        string
 	upgradeFrom      string
 	quiet, locked    bool
-	enough           <-chan struct{} // closed when somebody wants no more faults
+	enough           <-chan struct{} // closed by the first Ctrl-C
 }
 
 func (f *runFlags) add(cmd *cobra.Command) {
@@ -51,7 +51,7 @@ func (f *runFlags) add(cmd *cobra.Command) {
 	fl.BoolVarP(&f.quiet, "quiet", "q", false, "print only the result")
 }
 
-// complete gives the addresses of a running cluster their ports.
+// complete adds default ports to the addresses of a running cluster.
 func (f *runFlags) complete() (err error) {
 	if len(f.bootstrap) == 0 {
 		return nil
@@ -187,7 +187,7 @@ is 1 if a check failed.`,
 	return cmd
 }
 
-// runAll carries out scenarios until one of them is ended early.
+// runAll runs the scenarios in order until one is interrupted.
 func (f *runFlags) runAll(cmd *cobra.Command, names []string, asJSON bool) error {
 	enough, ctx, stop := cli.UntilSecondSignal(cmd.Context())
 	defer stop()
@@ -221,7 +221,7 @@ func (f *runFlags) runAll(cmd *cobra.Command, names []string, asJSON bool) error
 	return nil
 }
 
-// run carries out one scenario and writes its reports.
+// run executes one scenario and writes its reports.
 func (f *runFlags) run(ctx context.Context, cmd *cobra.Command, name string) (*report.Report, error) {
 	s, err := f.load(name)
 	if err != nil {

@@ -68,7 +68,7 @@ event occurred in each state of a node, replica, shard or move.`,
 	return cmd
 }
 
-// Result is what a run of seeds has found; JSON is the format of --json.
+// Result summarizes a range of seeds. It is the output of --json.
 type Result struct {
 	Seeds          int            `json:"seeds"`
 	Failed         []simFailure   `json:"failed"`
@@ -143,7 +143,7 @@ func (f *simFlags) span(one, many bool) (first, last uint64, err error) {
 	return first, last, nil
 }
 
-// command returns what repeats a seed.
+// command returns the command line that repeats a seed.
 func (f *simFlags) command(seed uint64) string {
 	out := fmt.Sprintf("chronik sim --seed %d", seed)
 	if f.nodes != 3 {

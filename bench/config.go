@@ -18,18 +18,17 @@ import (
 const (
 	// Produce writes, and reads back afterwards.
 	Produce = "produce"
-	// Consume reads what it has written before, again and again.
+	// Consume repeatedly reads preloaded records.
 	Consume = "consume"
-	// EndToEnd reads at the tail what is written.
+	// EndToEnd consumes records as they are produced.
 	EndToEnd = "end-to-end"
 	// Mixed is several consumers that each read all that is written.
 	Mixed = "mixed"
 	// ManyPartitions is Produce, spread over many partitions record by record.
 	ManyPartitions = "many-partitions"
-	// ManyClients is a sweep over numbers of clients, one record each under way.
+	// ManyClients is a sweep over the number of clients.
 	ManyClients = "many-clients"
-	// CatchUp writes at a rate, first alone, then beside a reader that is
-	// behind.
+	// CatchUp produces at a fixed rate, first alone and then with a lagging consumer.
 	CatchUp = "catch-up"
 	// Failover writes at a rate while a node fails.
 	Failover = "failover"
@@ -43,7 +42,7 @@ func Workloads() []string {
 	return []string{Produce, Consume, EndToEnd, Mixed, ManyPartitions, ManyClients, CatchUp, Failover, PartitionSweep, SizeSweep}
 }
 
-// ErrConfig is what all errors about a Config are, by errors.Is.
+// ErrConfig matches every error about a Config, with errors.Is.
 var ErrConfig = errors.New("")
 
 // configError is a mistake in a Config.
@@ -54,12 +53,12 @@ func (e configError) Is(target error) bool { return target == ErrConfig }
 
 func wrongf(format string, a ...any) error { return configError{fmt.Sprintf(format, a...)} }
 
-// Config is what to measure. Defaults returns one that runs.
+// Config describes a benchmark. Defaults returns a starting point.
 type Config struct {
 	Workload  string
 	Bootstrap []string
-	// Dial makes the connections that carry records, and Client are options that have the
-	// others made likewise. Without them connections are open ones.
+	// Dial opens the connections that carry records, and Client configures the other connections in
+	// the same way. Without them, connections use neither TLS nor SASL.
 	Dial   func(ctx context.Context, addr string) (net.Conn, error)
 	Client []kgo.Opt
 	// Topic is an existing topic to use; empty: one is created, and deleted
@@ -71,14 +70,13 @@ type Config struct {
 	Partitions        []int
 	Sizes             []Sizes
 	Clients           []int
-	ReplicationFactor int // -1: the broker's
-	// Consumers is the number of readers: of a group's kind in Consume and
-	// CatchUp, which share the partitions, and of those that each read
-	// everything in EndToEnd and Mixed.
+	ReplicationFactor int // -1: the broker's default
+	// Consumers is the number of readers. In Consume and CatchUp they share the partitions; in
+	// EndToEnd and Mixed each reads everything.
 	Consumers int
-	// Rate is records per second over all clients, an open loop; 0: a closed
-	// loop with Concurrency records under way over all clients. In an open loop
-	// Concurrency bounds what is under way; records that wait for it are late.
+	// Rate is the total records per second of an open loop. 0 selects a closed loop with
+	// Concurrency records in flight in total. In an open loop Concurrency still bounds the records
+	// in flight, and waiting for a slot counts as latency.
 	Rate        float64
 	Concurrency int
 	Acks        string // all, 1, 0
@@ -89,25 +87,24 @@ type Config struct {
 	Linger      time.Duration
 	BatchBytes  int
 	WarmUp      time.Duration
-	// Duration is how long is measured; Records ends it earlier, or alone if
+	// Duration is how long to measure. Records ends the run earlier, and is the only limit if
 	// Duration is 0.
 	Duration time.Duration
 	Records  int64
 	// Preload is the number of records that are written before a reader starts.
 	Preload int64
-	// Timeout is how long nothing may be acknowledged or read while something
-	// is under way.
+	// Timeout aborts a run in which nothing is acknowledged or read for this long while work is
+	// outstanding.
 	Timeout time.Duration
 	Seed    uint64
 	Label   string
 	Version string // of the tool
-	// Server describes what is measured, where the caller knows.
+	// Server describes the broker, as far as the caller knows it.
 	Server report.Server
-	// Pids returns the server's processes on this machine, where the caller
-	// knows them better than their addresses tell. It may be nil.
+	// Pids returns the broker's local process IDs. If nil, they are found by listening address.
 	Pids func() []int
-	// Fault breaks the node, leader of partition 0, and returns what it did.
-	// Heal undoes it. Only for Failover.
+	// Fault makes the leader of partition 0 fail and returns a description. Heal undoes it. Only
+	// Failover uses them.
 	Fault func(ctx context.Context, node int32) (string, error)
 	Heal  func(ctx context.Context) error
 	// Progress is called about every second from another goroutine. It may be
@@ -121,11 +118,11 @@ const (
 	concurrencyMax = 1 << 20
 	clientsMax     = 10_000
 	partitionsMax  = 100_000
-	// underWayMax bounds the bytes of all records under way.
+	// underWayMax bounds the bytes in flight.
 	underWayMax = 256 << 20
 )
 
-// Defaults returns the settings of a workload that are not chosen by the user.
+// Defaults returns the default settings of a workload.
 func Defaults(workload string) Config {
 	size := func(s ...string) (out []Sizes) {
 		for _, s := range s {
@@ -165,8 +162,7 @@ func Defaults(workload string) Config {
 	return c
 }
 
-// Validate returns what cannot be run, in one sentence. Its errors are
-// ErrConfig.
+// Validate returns the first problem with the configuration, as an ErrConfig.
 func (c *Config) Validate() error {
 	switch {
 	case !slices.Contains(Workloads(), c.Workload):
@@ -264,7 +260,7 @@ func (c *Config) validateProducer() error {
 	return nil
 }
 
-// What the texts of a Config mean to Kafka.
+// Kafka's values for the names in a Config.
 var (
 	codecs = map[string]batch.Codec{"none": batch.None, "gzip": batch.Gzip, "snappy": batch.Snappy, "lz4": batch.LZ4, "zstd": batch.Zstd}
 	acks   = map[string]int16{"all": -1, "-1": -1, "1": 1, "0": 0}
@@ -272,7 +268,7 @@ var (
 
 func (c *Config) idempotent() bool { return c.Idempotent && (c.Acks == "all" || c.Acks == "-1") }
 
-// settings returns what a report says of the configuration.
+// settings returns the configuration for the report.
 func (c *Config) settings() report.Settings {
 	s := report.Settings{
 		Workload: c.Workload, Topic: c.Topic, TopicConfig: c.TopicConfig, Partitions: c.Partitions, ReplicationFactor: c.ReplicationFactor,

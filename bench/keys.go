@@ -11,11 +11,11 @@ import (
 	"chronik/protocol/batch"
 )
 
-// Records without a key fill a batch of one partition before they go on to the next,
-// as clients do since KIP-794, but for batches above stickyBytesMax.
+// Records without a key fill one partition's batch before moving to the next, as in KIP-794, but
+// only up to stickyBytesMax.
 const (
 	stickyBytesMax = 64 << 10
-	// recordOverhead is what a record takes in a batch beside its value, at most.
+	// recordOverhead is the maximum size of a record in a batch, excluding its value.
 	recordOverhead = 32
 )
 
@@ -64,8 +64,8 @@ type picker struct {
 	filled     int // sticky: bytes in this partition
 }
 
-// newPicker returns a picker that starts at a partition of its own, so that
-// clients do not move in step.
+// newPicker returns a picker whose first partition depends on the client, so that clients do not
+// move in lockstep.
 func newPicker(pattern keyPattern, partitions, batchBytes, client int, rng *rand.Rand) *picker {
 	p := &picker{pattern: pattern, partitions: partitions, sticky: stickyBytes(batchBytes), rng: rng, at: client}
 	switch pattern.kind {

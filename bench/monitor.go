@@ -14,8 +14,8 @@ import (
 // tickEvery is the length of an interval of the series.
 const tickEvery = time.Second
 
-// monitor watches a run: it takes the ticks of the present phase, what the
-// processes take of the machine, and ends a run that stands still.
+// monitor samples the current phase and the processes' resource usage, and aborts a run that makes
+// no progress.
 type monitor struct {
 	recorder atomic.Pointer[recorder]
 
@@ -24,8 +24,8 @@ type monitor struct {
 	rssMax int64
 }
 
-// processors sums the processor time of the server's processes, also of those
-// that end or are started meanwhile.
+// processors sums the CPU time of the server's processes, including those that exit or start during
+// the run.
 type processors struct {
 	mu   sync.Mutex
 	seen map[int]time.Duration

@@ -5,10 +5,9 @@ import (
 	"time"
 )
 
-// schedule is an open loop: record i is due at first + i*interval, whether the
-// server keeps up or not. Latency is measured from the due time, so a stall of
-// the server shows in every record that was due meanwhile, not only in the one
-// that met it (coordinated omission).
+// schedule is an open loop: record i is due at first + i*interval, whether or not the broker keeps
+// up. Latency counts from the due time, so a stall affects every record that was due during it.
+// This avoids coordinated omission.
 type schedule struct {
 	began    time.Time     // the run's zero
 	first    time.Duration // since began
@@ -26,9 +25,8 @@ func (s schedule) due(i int64) time.Duration {
 	return s.first + time.Duration(float64(i)*s.interval)
 }
 
-// run calls send for each record that is due before the end, at its time or,
-// if that has passed, at once. It ends early when send returns false or ctx
-// ends.
+// run calls send for each record that is due before end, at its due time or immediately if that has
+// passed. It returns early if send returns false or ctx is done.
 func (s schedule) run(ctx context.Context, end time.Duration, send func(due time.Duration) bool) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()

@@ -8,16 +8,15 @@ import (
 	"time"
 )
 
-// Every value begins with a header, big endian:
+// Every value begins with a big-endian header:
 //
 //	run u32 | client u32 | number u64 | due i64 | crc u32
 //
-// run is drawn for each run, client counts the run's producers, and number
-// counts the records of one client in one partition from 0 without a gap. due
-// is when the record was to be sent, in nanoseconds since the run began; it is
-// read only by the process that wrote it. crc is the CRC-32C of what follows the
-// header, the header before crc, and the key, in this order: a producer sends the
-// same filler again and again, and goes on from its CRC.
+// run is random for each run, client identifies the producer, and number counts one client's
+// records in one partition from 0. due is the scheduled send time in nanoseconds since the run
+// began; only the producing process reads it. crc is the CRC-32C of the filler after the header,
+// the header before crc, and the key. This order lets a producer reuse the CRC of a filler that it
+// sends repeatedly.
 const (
 	headerBytes = 28
 	crcAt       = 24
@@ -53,8 +52,7 @@ func checksum(key, value []byte, filler uint32) uint32 {
 // fillerSum returns the CRC-32C of what follows a value's header.
 func fillerSum(value []byte) uint32 { return crc32.Checksum(value[headerBytes:], castagnoli) }
 
-// openRecord returns the header of a record. intact is false if the content is not
-// what a producer of any run has sealed.
+// openRecord returns the header of a record. intact is false if its CRC does not match.
 func openRecord(key, value []byte) (h header, intact bool) {
 	if len(value) < headerBytes {
 		return header{}, false
@@ -68,7 +66,7 @@ func openRecord(key, value []byte) (h header, intact bool) {
 	return h, binary.BigEndian.Uint32(value[crcAt:]) == checksum(key, value, fillerSum(value))
 }
 
-// Payloads are the kinds of filler, by what a codec makes of them.
+// Kinds of filler, by compressibility.
 const (
 	// PayloadRandom cannot be compressed.
 	PayloadRandom = "random"

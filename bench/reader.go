@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// endPoll is how often is looked whether readers have reached the end.
+	// endPoll is how often to check whether the readers have reached the end.
 	endPoll = 5 * time.Millisecond
-	// fetchBytes and fetchWait are what a fetch request asks for at most.
+	// fetchBytes and fetchWait are the maximum size and wait of a fetch.
 	fetchBytes = 4 << 20
 	fetchWait  = 500 * time.Millisecond
 )
@@ -26,13 +26,13 @@ type readers struct {
 	run      *run
 	starts   []map[int32]int64 // of each reader's partitions
 	verifier *verifier
-	// Either of these may be nil. index is the reader's. record is called for each
-	// record of the run, fetched for each answer that had some.
+	// record is called for each record of the run, and fetched for each response that contained
+	// some. index identifies the reader. Either may be nil.
 	record  func(index int, due, now time.Duration)
 	fetched func(index int, f fetch)
 }
 
-// fetch is what a fetch request brought. Times are since the run began.
+// fetch summarizes a fetch response. Times are since the run began.
 type fetch struct {
 	sent, arrived  time.Duration
 	records, bytes int
@@ -72,7 +72,7 @@ func (rs *readers) read(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// take checks what a reader was brought.
+// take verifies a fetch response.
 func (rs *readers) take(index int, a consumer.Answer) error {
 	f := fetch{sent: a.Sent.Sub(rs.run.began), arrived: a.Arrived.Sub(rs.run.began)}
 	for _, b := range a.Batches {
@@ -93,8 +93,8 @@ func (rs *readers) take(index int, a consumer.Answer) error {
 				rs.record(index, due, f.arrived)
 			}
 		}
-		// Producers of this process that have an answer to take must not wait until
-		// the scheduler interrupts this, after 10 ms.
+		// Yield, so that producers in this process with a pending response need not wait 10 ms for
+		// preemption.
 		runtime.Gosched()
 	}
 	rs.run.read.Add(int64(f.records))
@@ -111,8 +111,7 @@ func (rs *readers) readTo(ctx context.Context, ends map[int32]int64) error {
 	return rs.readUntil(ctx, stop, func(context.Context) (map[int32]int64, error) { return ends, nil })
 }
 
-// readUntil reads; once done is closed it asks for the ends of the partitions
-// and goes on until it is there.
+// readUntil reads until done is closed, then gets the partitions' end offsets and reads up to them.
 func (rs *readers) readUntil(ctx context.Context, done <-chan struct{}, ends func(context.Context) (map[int32]int64, error)) error {
 	reading, stop := context.WithCancel(ctx)
 	defer stop()
@@ -156,13 +155,11 @@ func (r *run) readBack(ctx context.Context) error {
 	return v.finish()
 }
 
-// arrival is how long the log may stand still before unanswered records that are
-// not in it count as lost.
+// arrival is how long the log may stop growing before missing acks=0 records count as lost.
 const arrival = 5 * time.Second
 
-// endsOfAll returns the ends of the partitions once everything that was sent can
-// be in them. What is answered is; with acks=0 nothing is, so the broker may have
-// yet to append what the client has long sent.
+// endsOfAll returns the end offsets once they can include everything that was sent. That is
+// immediate for acknowledged records, but with acks=0 the broker may still be appending.
 func (r *run) endsOfAll(ctx context.Context) (map[int32]int64, error) {
 	ends, err := r.ends(ctx)
 	if r.cfg.Acks != "0" || err != nil {

@@ -18,8 +18,8 @@ const (
 	latencyDigits = 3
 	// recorderShards bounds the histograms of a recorder; each takes 300 KB.
 	recorderShards = 4
-	// samplesMin is the least number of samples for any percentile, and
-	// samplesForP999 for that one.
+	// samplesMin is the minimum number of samples for any percentile, and samplesForP999 the
+	// minimum for p99.9.
 	samplesMin     = 100
 	samplesForP999 = 1000
 )
@@ -28,13 +28,12 @@ func newHistogram() *hdrhistogram.Histogram {
 	return hdrhistogram.New(1, latencyMax.Microseconds(), latencyDigits)
 }
 
-// recorder takes the outcomes of one phase of a run. Times are durations since
-// the run began. Only what falls into [from, to) counts as measured; the rest
-// shows in the ticks.
+// recorder collects the outcomes of one phase. Times are durations since the run began. Only events
+// in [from, to) are measured; the others appear only in the ticks.
 type recorder struct {
 	from   time.Duration
-	end    atomic.Int64  // to
-	early  chan struct{} // tells the meter of a cut
+	end    atomic.Int64  // the end of the window; see to
+	early  chan struct{} // notifies the meter of a cut
 	shards [recorderShards]recorderShard
 }
 
@@ -47,8 +46,7 @@ type recorderShard struct {
 	tickBytes      int64
 }
 
-// forever is the end of a phase that lasts until its work is done. It is cut
-// then.
+// forever is the end of a phase that lasts until its work is done and then calls cut.
 const forever = time.Duration(math.MaxInt64)
 
 func newRecorder(from, to time.Duration) *recorder {
@@ -61,10 +59,10 @@ func newRecorder(from, to time.Duration) *recorder {
 	return r
 }
 
-// to returns where what is measured ends.
+// to returns the end of the measured window.
 func (r *recorder) to() time.Duration { return time.Duration(r.end.Load()) }
 
-// cut ends what is measured earlier.
+// cut moves the end of the measured window to an earlier time.
 func (r *recorder) cut(to time.Duration) {
 	for old := r.end.Load(); int64(to) < old; old = r.end.Load() {
 		if !r.end.CompareAndSwap(old, int64(to)) {
@@ -72,7 +70,7 @@ func (r *recorder) cut(to time.Duration) {
 		}
 		select {
 		case r.early <- struct{}{}:
-		default: // nobody has taken the last one
+		default: // a notification is already pending
 		}
 	}
 }
@@ -100,7 +98,7 @@ func (r *recorder) batch(client int, f fetch) {
 	s.mu.Unlock()
 }
 
-// fetched notes what a fetch request brought, and its latency.
+// fetched records the records and the latency of a fetch response.
 func (r *recorder) fetched(client int, f fetch) {
 	r.batch(client, f)
 	r.took(client, f.sent, f.arrived)
@@ -197,8 +195,8 @@ func latencyOf(h *hdrhistogram.Histogram) report.Latency {
 	return l
 }
 
-// percentilesOf returns points that are dense at the slow end, up to the last
-// one that has at least ten samples above it, and the maximum.
+// percentilesOf returns a curve that is dense in the tail. It ends with the last percentile that
+// has at least ten samples above it, and the maximum.
 func percentilesOf(h *hdrhistogram.Histogram) []report.Percentile {
 	points := []report.Percentile{{Percent: 0, Ms: float64(h.Min()) / 1000}}
 	for _, p := range []float64{5, 10, 20, 30, 40, 50, 60, 70, 75, 80, 85, 90, 92.5, 95, 97.5, 98, 99, 99.5, 99.8, 99.9, 99.95, 99.98, 99.99, 99.995, 99.999, 99.9999} {

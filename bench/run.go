@@ -21,20 +21,20 @@ const (
 	connectTimeout = 10 * time.Second
 	adminTimeout   = time.Minute
 	cleanTimeout   = 30 * time.Second
-	// clockStepMax is how far the wall clock may part from the monotonic one
-	// within a run, beside a thousandth of its length.
+	// clockStepMax is how far the wall clock may diverge from the monotonic clock during a run,
+	// plus 0.1% of the run's length.
 	clockStepMax = 50 * time.Millisecond
-	// An open loop may be behind its schedule when measuring ends by what is
-	// due in behindMax, or in that share of the time measured.
+	// When measuring ends, an open loop may lag its schedule by behindMax or by behindShare of the
+	// measured time, whichever is more.
 	behindMax   = 250 * time.Millisecond
 	behindShare = 0.05
 )
 
-// ErrRefused is what errors are that tell that nothing was wrong with the
-// server's answers, but that there is no figure to trust.
+// ErrRefused matches, with errors.Is, the errors of runs in which the broker behaved correctly but
+// the measurement is unreliable.
 var ErrRefused = errors.New("")
 
-// refusal is a reason not to print a figure.
+// refusal is the reason why a measurement is unreliable.
 type refusal struct{ text string }
 
 func (e refusal) Error() string        { return e.text }
@@ -42,11 +42,9 @@ func (e refusal) Is(target error) bool { return target == ErrRefused }
 
 func refusef(format string, a ...any) error { return refusal{fmt.Sprintf(format, a...)} }
 
-// Run measures what cfg asks for. An error means that there is no figure to
-// trust: the configuration is wrong (ErrConfig), the server could not be
-// reached, a record failed or was not read back as it was sent, or something
-// cannot be measured honestly. Topics that were created are deleted in any
-// case, unless cfg.Keep is set.
+// Run executes the benchmark. It returns an error and no report if the configuration is invalid
+// (ErrConfig), the broker is unreachable, a record failed or did not verify, or the measurement is
+// unreliable (ErrRefused). It always deletes the topics that it created, unless cfg.Keep is set.
 func Run(ctx context.Context, cfg Config) (*report.Report, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -75,7 +73,7 @@ func Run(ctx context.Context, cfg Config) (*report.Report, error) {
 	return out, nil
 }
 
-// notes says what a reader of the figures must know.
+// notes returns the caveats that apply to the results.
 func (c *Config) notes(r *report.Report) []string {
 	var notes []string
 	if c.Rate == 0 && c.Workload != Consume {
@@ -94,7 +92,7 @@ func (c *Config) sweep() bool {
 	return c.Workload == PartitionSweep || c.Workload == SizeSweep || c.Workload == ManyClients
 }
 
-// point is one run of a workload.
+// point is one combination of parameters in a sweep.
 type point struct {
 	partitions, clients int
 	sizes               Sizes
@@ -122,7 +120,7 @@ type target struct {
 }
 
 func (t *target) connect(ctx context.Context) error {
-	// Its pauses are short, so that what a failover takes is the server's doing.
+	// Short backoffs make failover times reflect the broker, not the client.
 	const pauseMin, pauseMax = 20 * time.Millisecond, 500 * time.Millisecond
 	c, err := kgo.NewClient(append([]kgo.Opt{
 		kgo.SeedBrokers(t.cfg.Bootstrap...), kgo.ClientID(clientID), kgo.MetadataMinAge(50 * time.Millisecond),
@@ -148,14 +146,14 @@ func (t *target) connect(ctx context.Context) error {
 	if len(t.server.Pids) == 0 {
 		t.server.Pids = machine.Listeners(t.addrs)
 		if t.cfg.Workload == Failover && t.cfg.Pids == nil && len(t.server.Pids) > 0 {
-			// A node that is mended is another process.
+			// A restored node is a new process.
 			t.cfg.Pids = func() []int { return machine.Listeners(t.addrs) }
 		}
 	}
 	return nil
 }
 
-// UnreachableError tells that no broker answered.
+// UnreachableError reports that no broker responded.
 type UnreachableError struct{ Err error }
 
 // Error implements error.
@@ -164,7 +162,7 @@ func (e *UnreachableError) Error() string { return "no broker can be reached: " 
 // Unwrap returns the client's error.
 func (e *UnreachableError) Unwrap() error { return e.Err }
 
-// run is one point while it is measured.
+// run is the state of one point's measurement.
 type run struct {
 	*target
 	point
@@ -228,7 +226,7 @@ func (r *run) workload() func(context.Context) (report.Result, error) {
 	return r.produce
 }
 
-// why returns the reason that a context was cancelled for, or else err.
+// why returns the cause of ctx's cancellation, or err if ctx is not done.
 func why(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -236,7 +234,7 @@ func why(ctx context.Context, err error) error {
 	return err
 }
 
-// explain returns the error of a run that came to nothing.
+// explain returns the most useful error for a failed run.
 func (r *run) explain(ctx, parent context.Context, err error) error {
 	switch failed := r.outcomes.failed.Load(); {
 	case parent.Err() != nil:
@@ -247,8 +245,8 @@ func (r *run) explain(ctx, parent context.Context, err error) error {
 	return why(ctx, err)
 }
 
-// clockStep fails if the wall clock was set during a run, which took one time by
-// it and another by the monotonic clock.
+// clockStep fails if the wall clock was set during a run. wall and took are the run's length by the
+// wall clock and by the monotonic clock.
 func clockStep(wall, took time.Duration) error {
 	step := (wall - took).Abs()
 	if step > clockStepMax+took/1000 {
@@ -348,8 +346,7 @@ func (r *run) say(format string, a ...any) {
 	}
 }
 
-// phase sends what the plan asks for and waits for all outcomes. What comes
-// after it, such as reading back, is not measured.
+// phase executes a plan and waits for all outcomes. Measuring ends when it returns.
 func (r *run) phase(ctx context.Context, p plan) error {
 	r.monitor.phase(p.rec)
 	p.clients = len(r.senders)

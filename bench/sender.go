@@ -48,7 +48,7 @@ type sender struct {
 	writer   writer
 	ledger   *ledger
 	outcomes *outcomes
-	watch    *watch // of single partitions; may be nil
+	watch    *watch // tracks individual partitions; may be nil
 	began    time.Time
 	picker   *picker
 	sizes    Sizes
@@ -60,7 +60,7 @@ type sender struct {
 	rec      atomic.Pointer[recorder] // of the present phase
 }
 
-// value is memory for a record's value. What follows its header stays.
+// value is a reusable buffer for a record value. Only its header is rewritten.
 type value struct {
 	bytes  []byte
 	filled int    // the size that filler is for
@@ -79,12 +79,12 @@ type plan struct {
 	records int64
 }
 
-// fillerBytes is how much content all clients together have in turn, so that
-// codecs find no repetitions within a batch, and it stays in the processor's cache.
+// fillerBytes is the total payload that all clients cycle through: enough that codecs find no
+// repetition within a batch, and little enough to stay in the CPU cache.
 const fillerBytes = 1 << 20
 
-// prepare makes a sender ready that has its other fields. slots is how many
-// records it may have under way; nobody else may use its rng.
+// prepare allocates the buffers of a sender whose other fields are set. slots is its limit of
+// records in flight. The sender must be the only user of its rng.
 func (s *sender) prepare(slots, clients int, payload string) error {
 	s.room = room{size: slots, wake: make(chan struct{}, 1)}
 	s.room.free.Store(int64(slots))
@@ -103,7 +103,7 @@ func (s *sender) prepare(slots, clients int, payload string) error {
 // the client or ctx ended; room.drain waits for the outcomes.
 func (s *sender) run(ctx context.Context, p plan) {
 	s.rec.Store(p.rec)
-	defer s.writer.Flush() // nobody waits for lingering batches any longer
+	defer s.writer.Flush() // do not wait for linger at the end
 	sent := int64(0)
 	if p.rate > 0 {
 		newSchedule(s.began, p.first, p.rate, s.client, p.clients).run(ctx, p.end, func(due time.Duration) bool {
@@ -124,7 +124,7 @@ func (s *sender) run(ctx context.Context, p plan) {
 			if !s.room.wait(ctx) {
 				return
 			}
-			// In a closed loop a record is due when there is room for it.
+			// In a closed loop a record is due as soon as a slot is free.
 			now = time.Since(s.began)
 		}
 		if now >= p.end || !s.send(now) {
@@ -158,7 +158,7 @@ func (s *sender) send(due time.Duration) bool {
 	return true
 }
 
-// done takes the outcome of a batch.
+// done handles the outcome of a batch.
 func (s *sender) done(o producer.Outcome) {
 	now := time.Since(s.began)
 	if o.Err == nil {
@@ -179,10 +179,10 @@ func (s *sender) done(o producer.Outcome) {
 	s.room.give(o.Records)
 }
 
-// room bounds the records under way.
+// room is a semaphore that bounds the records in flight.
 type room struct {
 	size int
-	mine int // taken from free and not used yet; of the sender's goroutine
+	mine int // slots taken from free but not used yet; owned by the sender's goroutine
 	free atomic.Int64
 	wake chan struct{}
 }
@@ -202,12 +202,12 @@ func (r *room) wait(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// give returns the room of records that have their outcome.
+// give releases the slots of completed records.
 func (r *room) give(records int) {
 	r.free.Add(int64(records))
 	select {
 	case r.wake <- struct{}{}:
-	default: // it will look anyway
+	default: // a wake-up is already pending
 	}
 }
 

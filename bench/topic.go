@@ -15,11 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// leaderPoll is how often is asked whether all partitions have a leader.
+// leaderPoll is how often to check whether all partitions have a leader.
 const leaderPoll = 50 * time.Millisecond
 
-// openTopic creates the run's topic, or looks the given one up, and notes where
-// its partitions end.
+// openTopic creates the run's topic or looks up the configured one, and records its end offsets.
 func (r *run) openTopic(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
@@ -30,7 +29,7 @@ func (r *run) openTopic(ctx context.Context) error {
 			configs[k] = &v
 		}
 		res, err := r.admin.CreateTopic(ctx, int32(r.partitions), int16(r.cfg.ReplicationFactor), configs, r.topic)
-		// It may have been created although the answer was lost.
+		// The topic may exist even if the response was lost.
 		r.created = err == nil || !errors.As(err, new(*kerr.Error))
 		if err != nil {
 			return fmt.Errorf("create a topic with %d partitions: %w %s", r.partitions, err, res.ErrMessage)
@@ -104,7 +103,7 @@ func (r *run) leaders(ctx context.Context) ([]string, error) {
 	return addrs, nil
 }
 
-// producerID asks for the identity of an idempotent producer.
+// producerID requests the ID and epoch of an idempotent producer.
 func (r *run) producerID(ctx context.Context) (id int64, epoch int16, err error) {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.ProducerID, req.ProducerEpoch = -1, -1

@@ -7,31 +7,30 @@ import (
 	"time"
 )
 
-// missingMax bounds what a Verifier remembers of gaps in one lane. Beyond it
-// the kind of a problem may be named wrongly, never its existence.
+// missingMax bounds the missing numbers that a verifier remembers per lane. Beyond it a problem may
+// be misclassified, but is still detected.
 const missingMax = 1 << 16
 
-// ledger is what the producers of a run were told. Records are told apart by
-// client, partition and number, which counts from 0 without a gap. So a few
-// words for each lane, a client and a partition, hold all there is to know of
-// any number of records.
+// ledger records the acknowledgements of a run. A lane is a pair of client and partition, and its
+// records are numbered consecutively from 0. A few words per lane therefore describe any number of
+// records.
 type ledger struct {
 	run        uint32
 	clients    int
 	partitions int
-	// offsets tells that acknowledgements carry offsets (not with acks=0).
+	// offsets is set if acknowledgements carry offsets, which they do not with acks=0.
 	offsets bool
-	// retries tells that the client's own retries may double and reorder
-	// records, as the producers are not idempotent.
+	// retries is set if the producers are not idempotent, so that their own retries may duplicate
+	// and reorder records.
 	retries bool
 	lanes   []ackedLane
 }
 
-// orMaybeRetries is added to what may not be the broker's fault.
+// orMaybeRetries is appended to errors that may not be the broker's fault.
 const orMaybeRetries = "; the producers are not idempotent, so their retries may be the cause"
 
-// ackedLane belongs to the goroutine that brings the partition's outcomes, except
-// for sent, which belongs to the client's sender.
+// ackedLane is owned by the goroutine that delivers the partition's outcomes, except for sent,
+// which the client's sender owns.
 type ackedLane struct {
 	sent   uint64
 	acked  uint64
@@ -52,8 +51,8 @@ func (l *ledger) lane(client int, partition int32) *ackedLane {
 	return &l.lanes[client*l.partitions+int(partition)]
 }
 
-// ack notes acknowledged records that follow each other. It fails if their offsets
-// are not above the one of the record before them.
+// ack records the acknowledgement of consecutive records. It fails unless their offsets are higher
+// than the lane's previous one.
 func (l *ledger) ack(client int, partition int32, offset int64, records int) error {
 	lane := l.lane(client, partition)
 	lane.acked += uint64(records)
@@ -112,7 +111,7 @@ func (p *problems) add(o problems) {
 	}
 }
 
-// err returns a sentence, or nil if nothing is wrong.
+// err summarizes the problems, or returns nil if there are none.
 func (p *problems) err() error {
 	var all []string
 	for _, c := range []struct {
@@ -138,19 +137,18 @@ func (p *problems) err() error {
 	return fmt.Errorf("read-back verification failed: %s; first error: %w", strings.Join(all, ", "), p.first)
 }
 
-// verifier checks the records that one reader, or several that share the
-// partitions, reads of a run.
+// verifier checks the records read by one reader, or by several that share the partitions.
 type verifier struct {
 	ledger *ledger
-	// alone tells that only this run writes to the topic: a record of somebody
-	// else is then one of ours that is damaged.
+	// alone is set if only this run writes to the topic. A record that appears to be foreign is
+	// then a corrupt one of ours.
 	alone bool
 	parts []readPartition
 }
 
 // readPartition is what was read of one partition.
 type readPartition struct {
-	mu       sync.Mutex // a partition has one reader; the lock is for those who look
+	mu       sync.Mutex // a partition has one reader; the lock is for reached
 	next     int64      // lowest offset that may come next
 	records  int64      // ours
 	lanes    []readLane
@@ -174,8 +172,8 @@ func newVerifier(l *ledger, alone bool, start map[int32]int64) *verifier {
 	return v
 }
 
-// read takes the next record of a partition. ours is false if it is damaged or
-// of somebody else; due is valid only if it is ours.
+// read checks the next record of a partition. ours is false for a corrupt or foreign record, and
+// due is then invalid.
 func (v *verifier) read(partition int32, offset int64, key, value []byte) (due time.Duration, ours bool) {
 	p := &v.parts[partition]
 	p.mu.Lock()
@@ -244,7 +242,7 @@ func (v *verifier) finish() error {
 	return err
 }
 
-// finishLane returns what is wrong with a lane beyond what its reading showed.
+// finishLane returns the problems of a lane that only the ledger reveals.
 func (v *verifier) finishLane(client int, partition int32, lane *readLane) problems {
 	var found problems
 	acked := v.ledger.lane(client, partition)
@@ -268,7 +266,7 @@ func (v *verifier) finishLane(client int, partition int32, lane *readLane) probl
 	return found
 }
 
-// reached tells if every partition was read up to its end.
+// reached reports whether every partition has been read to its end.
 func (v *verifier) reached(ends map[int32]int64) bool {
 	for i := range v.parts {
 		p := &v.parts[i]

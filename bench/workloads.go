@@ -27,8 +27,7 @@ func (r *run) produce(ctx context.Context) (report.Result, error) {
 
 const ofProduce = "from a record's scheduled send time to its acknowledgement"
 
-// produced returns the result of a phase of producers, or what makes it
-// worthless.
+// produced returns the result of a produce phase, or why it is unreliable.
 func (r *run) produced(p plan, server, client *report.Usage) (report.Result, error) {
 	t := p.rec.totals()
 	res := r.result(p.rec, t, server, client)
@@ -43,7 +42,7 @@ func (r *run) produced(p plan, server, client *report.Usage) (report.Result, err
 	return res, enough(t)
 }
 
-// rateReached fails if an open loop did not get its records through in time.
+// rateReached fails if an open loop fell too far behind its schedule.
 func rateReached(rate float64, window time.Duration, records int64) error {
 	behind := rate*window.Seconds() - float64(records)
 	if behind <= rate*max(behindMax.Seconds(), behindShare*window.Seconds()) {
@@ -53,8 +52,8 @@ func rateReached(rate float64, window time.Duration, records int64) error {
 		float64(records)/window.Seconds(), rate)
 }
 
-// enough fails if there are too few samples for percentiles, or too few records
-// for a rate: in a short time all that were due may be done after it.
+// enough fails if there are too few latency samples or too few acknowledged records. They differ in
+// a short run, where records scheduled in the window may complete after it.
 func enough(t totals) error {
 	if n := min(t.latency.TotalCount(), t.records); n < samplesMin {
 		return refusef("too few samples for percentiles: %d, at least %d are needed; run longer, or with a higher rate", n, samplesMin)
@@ -82,7 +81,7 @@ func (r *run) result(rec *recorder, t totals, server, client *report.Usage) repo
 	return res
 }
 
-// share tells what was taken for each record.
+// share fills in the CPU time per million records.
 func share(records int64, usages ...*report.Usage) {
 	for _, u := range usages {
 		if u != nil && records > 0 {
@@ -91,7 +90,7 @@ func share(records int64, usages ...*report.Usage) {
 	}
 }
 
-// preload writes the records that a reader will find. They do not count.
+// preload produces the backlog for the consumers. It is not measured.
 func (r *run) preload(ctx context.Context) error {
 	r.say("preloading %d records", r.cfg.Preload)
 	return r.phase(ctx, plan{rec: newRecorder(0, 0), end: forever, records: r.cfg.Preload})
@@ -255,8 +254,8 @@ func (r *run) catchUp(ctx context.Context) (report.Result, error) {
 	return res, nil
 }
 
-// chase runs the producers' plan while readers read everything from the start.
-// It returns when the readers had the preloaded records.
+// chase executes the producers' plan while readers consume from the start. It returns the time at
+// which they had read the preloaded records.
 func (r *run) chase(ctx context.Context, p plan, reads *recorder) (time.Duration, error) {
 	v := newVerifier(r.ledger, r.created, r.start)
 	rs := r.newReaders(r.cfg.Consumers, v)
@@ -268,7 +267,7 @@ func (r *run) chase(ctx context.Context, p plan, reads *recorder) (time.Duration
 		defer mu.Unlock()
 		if got += int64(f.records); got >= r.cfg.Preload && behind == 0 {
 			behind = f.arrived
-			p.rec.cut(behind) // later records have no reader beside them
+			p.rec.cut(behind) // later records do not overlap the catch-up
 			reads.cut(behind)
 		}
 	}
@@ -288,8 +287,8 @@ func (r *run) chase(ctx context.Context, p plan, reads *recorder) (time.Duration
 	return behind, v.finish()
 }
 
-// failover breaks the leader of partition 0 after a third of the time and
-// mends it after two thirds.
+// failover makes the leader of partition 0 fail after a third of the time, and restores it after
+// two thirds.
 func (r *run) failover(ctx context.Context) (report.Result, error) {
 	p := r.plan()
 	var fault string
@@ -323,7 +322,7 @@ func (r *run) breakAndMend(ctx context.Context, rec *recorder) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	r.used(r.pids()) // a process that ends takes its account with it
+	r.used(r.pids()) // a process's CPU time cannot be read after it exits
 	r.watch.strike(time.Since(r.began))
 	fault, err := r.cfg.Fault(ctx, t.Partitions[0].Leader)
 	if err != nil {

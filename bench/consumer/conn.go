@@ -24,7 +24,7 @@ const (
 	dialTimeout  = 10 * time.Second
 	// patience is how much longer than MaxWait the broker may be silent.
 	patience = 20 * time.Second
-	// overheadMax is what an answer may have beside MaxBytes and its first batch.
+	// overheadMax is how far a response may exceed MaxBytes.
 	overheadMax = 64 << 20
 )
 
@@ -35,8 +35,7 @@ type conn struct {
 	nc    net.Conn
 	parts []position // ascending
 
-	// The fetch session (KIP-227): the broker remembers what is read, and is told of
-	// changes only.
+	// The fetch session (KIP-227), in which requests carry only changes.
 	session, epoch int32
 	answer         []byte
 }
@@ -52,8 +51,8 @@ func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 	return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addr)
 }
 
-// run reads until ctx ends or there is a reason not to go on, errMoved if the
-// partitions may be elsewhere.
+// run fetches until ctx is done or an error occurs. The error is errMoved if leadership may have
+// changed.
 func (c *conn) run(ctx context.Context) error {
 	nc, err := c.cfg.Dial(ctx, c.addr)
 	if err != nil {
@@ -67,7 +66,7 @@ func (c *conn) run(ctx context.Context) error {
 	for correlation := int32(1); ; correlation++ {
 		sent := time.Now()
 		lost := c.request(correlation)
-		// The broker gathers the next batches while these are looked at.
+		// The broker prepares the next response while this one is processed.
 		if err := c.hand(got); err != nil {
 			return err
 		}
@@ -115,7 +114,7 @@ func (c *conn) request(correlation int32) error {
 	return err
 }
 
-// receive reads an answer, which ends the life of the last one's batches.
+// receive reads a response, which invalidates the batches of the previous one.
 func (c *conn) receive(br *bufio.Reader) error {
 	var size [4]byte
 	if _, err := io.ReadFull(br, size[:]); err != nil {
@@ -130,7 +129,7 @@ func (c *conn) receive(br *bufio.Reader) error {
 	return err
 }
 
-// decode appends what the answer brought and moves on behind it.
+// decode appends the response's batches and advances the fetch offsets.
 func (c *conn) decode(correlation int32, batches []Batch) ([]Batch, error) {
 	if got := int32(binary.BigEndian.Uint32(c.answer)); got != correlation {
 		return batches, fmt.Errorf("response has correlation ID %d instead of %d", got, correlation)
@@ -154,7 +153,7 @@ func (c *conn) decode(correlation int32, batches []Batch) ([]Batch, error) {
 	return batches, nil
 }
 
-// follow goes on with a session, or without if the broker has none for us.
+// follow continues the fetch session, or fetches without one if the broker created none.
 func (c *conn) follow(session int32) {
 	if c.session = session; session == 0 {
 		c.epoch = 0
@@ -190,7 +189,7 @@ func (c *conn) take(p *kmsg.FetchResponseTopicPartition, batches []Batch) ([]Bat
 	return batches, nil
 }
 
-// because marks errors that another look for the leaders may mend.
+// because marks the errors that refreshing the leaders may resolve.
 func because(err error) error {
 	if code := (*kerr.Error)(nil); errors.As(err, &code) && code.Retriable {
 		return fmt.Errorf("%w: %w", errMoved, err)

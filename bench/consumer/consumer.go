@@ -15,26 +15,26 @@ import (
 	"chronik/protocol/batch"
 )
 
-// Config says what is read and who takes it.
+// Config configures [Run].
 type Config struct {
 	Topic    string
 	ClientID string
-	// Offsets are where to begin in the partitions to read. Run goes on from there,
-	// and leaves where it ended.
+	// Offsets maps the partitions to read to their start offsets. Run updates it to where it
+	// stopped.
 	Offsets map[int32]int64
 	// MaxBytes and MaxWait are what a fetch request asks for at most.
 	MaxBytes int32
 	MaxWait  time.Duration
 	// Leaders returns the address of each partition's leader, empty if it has none.
 	Leaders func(context.Context) ([]string, error)
-	// Dial connects to a broker; nil: by TCP and nothing else.
+	// Dial connects to a broker. If nil, plain TCP is used.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// Fetched takes what an answer brought. It is called by one goroutine for each
-	// broker; an error ends Run.
+	// Fetched receives each response. It is called from one goroutine per broker. An error stops
+	// Run.
 	Fetched func(Answer) error
 }
 
-// Answer is what a fetch request brought, at least one batch.
+// Answer is a fetch response with at least one batch.
 type Answer struct {
 	Sent, Arrived time.Time
 	// Batches are those of a partition in order, valid until Fetched returns.
@@ -48,17 +48,16 @@ type Batch struct {
 	batch.Batch
 }
 
-// Pauses between two looks for leaders.
+// Backoff between leader lookups.
 const (
 	pauseMin = 20 * time.Millisecond
 	pauseMax = 500 * time.Millisecond
 )
 
-// errMoved ends the connections of a time in which the leaders were the same.
+// errMoved closes all connections so that the leaders are looked up again.
 var errMoved = errors.New("leaders have moved")
 
-// Run reads until ctx ends, for which it returns nil, or until something cannot be
-// read.
+// Run consumes until an error occurs, or until ctx is done, when it returns nil.
 func Run(ctx context.Context, cfg Config) error {
 	if cfg.Dial == nil {
 		cfg.Dial = dialTCP
@@ -82,7 +81,7 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 }
 
-// read reads from the present leaders until one of them is none any longer.
+// read fetches from the current leaders until one of them loses leadership.
 func (cfg *Config) read(ctx context.Context) error {
 	addrs, err := cfg.Leaders(ctx)
 	if err != nil {

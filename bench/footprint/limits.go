@@ -8,8 +8,7 @@ import (
 	"text/tabwriter"
 )
 
-// limits are what is measured, in the order of the table, and how much it may
-// be.
+// limits lists the measurements, in table order, with their limits.
 var limits = [...]figure{
 	freshStart:  {What: "start of a fresh node to ready, median of 5", Unit: "ms", Limit: 300},
 	freshMemory: {What: "resident memory of a fresh node", Unit: "MB", Limit: 60},

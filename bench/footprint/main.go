@@ -23,7 +23,7 @@ func main() {
 	flag.StringVar(&m.dir, "dir", "", "directory for the nodes' data, temporarily 3 GB (default: the system's temporary directory)")
 	asJSON := flag.Bool("json", false, "print JSON instead of a table")
 	flag.Parse()
-	// SIGPIPE: nobody reads what is said any more. The nodes must be stopped then, too.
+	// SIGPIPE means that the output's reader has exited. The nodes must be stopped then too.
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGPIPE)
 	err := m.run(ctx)
 	if ctx.Err() != nil {

@@ -89,8 +89,8 @@ func (m *measurement) oneNode(ctx context.Context) (err error) {
 	return m.crash(ctx, c)
 }
 
-// crash kills the node as soon as the last record is acknowledged: the write-ahead
-// log then holds the most that a start has to apply.
+// crash kills the node right after the last acknowledgement, when the WAL has the most to replay,
+// and times the restart.
 func (m *measurement) crash(ctx context.Context, c *cluster) error {
 	brokers, err := c.admin.ListBrokers(ctx)
 	if err != nil {
@@ -119,8 +119,7 @@ func (m *measurement) crash(ctx context.Context, c *cluster) error {
 	return nil
 }
 
-// loadedNode has several clients write as fast as they can, in requests as large as
-// they make them.
+// loadedNode measures peak memory while several clients produce at full speed.
 func (m *measurement) loadedNode(ctx context.Context) (err error) {
 	const partitions = 16
 	c, err := m.start(ctx, 1, "--memory", fmt.Sprintf("%dMiB", budgetBytes>>20))
@@ -208,8 +207,7 @@ func (m *measurement) start(ctx context.Context, n int, flags ...string) (*clust
 	return started, nil
 }
 
-// connect returns a client. Its pauses are short, so that what is measured is the
-// server's doing. It acknowledges with acks=all, as it does by default.
+// connect returns an acks=all client. Its backoffs are short, so that timings reflect the broker.
 func (c *cluster) connect() (*kgo.Client, error) {
 	return kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...), kgo.MetadataMinAge(poll), kgo.RetryBackoffFn(func(int) time.Duration { return poll }),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(records/8))
@@ -258,8 +256,8 @@ func fill(ctx context.Context, client *kgo.Client, topic string, partitions, n i
 	return outcome.Err()
 }
 
-// settle waits until the nodes' processor time no longer falls from one interval
-// to the next: what they had to do after a start or a change is then done.
+// settle waits until the nodes' CPU usage stops falling, which means that background work has
+// finished.
 func (c *cluster) settle(ctx context.Context) error {
 	for last := math.Inf(1); ; {
 		busiest, err := c.busiest(ctx, settleTime)
@@ -270,8 +268,7 @@ func (c *cluster) settle(ctx context.Context) error {
 	}
 }
 
-// busiest returns the processor time that the busiest node takes in an interval,
-// as a share of one core.
+// busiest returns the CPU usage of the busiest node over an interval, as a fraction of one core.
 func (c *cluster) busiest(ctx context.Context, interval time.Duration) (float64, error) {
 	cpu := func() (all []time.Duration) {
 		for _, pid := range c.Pids() {

@@ -16,8 +16,8 @@ const (
 	countedLast  = 300
 )
 
-// manyTopicsNode tells if a topic costs more when there are many, as it does if each
-// change of the metadata looks at all partitions.
+// manyTopicsNode measures whether creating a topic costs more when many exist, as it would if every
+// metadata change scanned all partitions.
 func (m *measurement) manyTopicsNode(ctx context.Context) (err error) {
 	c, err := m.start(ctx, 1)
 	if err != nil {

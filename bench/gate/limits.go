@@ -7,15 +7,14 @@ import (
 	"strings"
 )
 
-// limit says how much a figure may grow: by a share of it and by an amount.
+// limit is the allowed growth of a result, as a fraction and an absolute amount.
 type limit struct{ share, amount float64 }
 
 var (
-	// One more allocation is one too many. Only where an operation has hundreds,
-	// of which some happen in the background, one more may be chance.
+	// Any additional allocation fails, unless an operation has hundreds, where background work may
+	// add one by chance.
 	allocLimit = limit{share: 0.01}
-	// Sizes of objects are rounded up to classes, and buffers that grow at the
-	// start are in the figure; 64 bytes are nothing but that.
+	// The 64 bytes allow for size class rounding and for buffers that grow at the start.
 	byteLimit = limit{share: 0.10, amount: 64}
 )
 
@@ -25,12 +24,11 @@ func (l limit) exceeded(before, after float64) bool {
 }
 
 const (
-	// instructionShare is more than what long counts of the same binary differ by,
-	// which is 3 % at most, whatever else the machine does; the compiler's choices about
-	// unchanged code make up the rest.
+	// instructionShare covers the variation between long runs of one binary, at most 3% under any
+	// load, plus changes in how unchanged code is compiled.
 	instructionShare = 0.05
-	// startNoise is what the instructions of a process that does nothing vary by.
-	// It matters where an operation was repeated only a few times.
+	// startNoise is the variation in the instruction count of an empty process. It matters when an
+	// operation runs only a few times.
 	startNoise = 500_000
 )
 
@@ -39,8 +37,7 @@ func (p *pair) instructionLimit() limit {
 	return limit{share: instructionShare, amount: startNoise / float64(max(p.counted, 1))}
 }
 
-// verdict names the figures of a pair that grew by more than their limits, none if
-// it costs what it did.
+// verdict returns the results of a pair that grew by more than their limits.
 func (p *pair) verdict() (dearer []string) {
 	b, a := p.before, p.after
 	for _, c := range []struct {
@@ -59,8 +56,8 @@ func (p *pair) verdict() (dearer []string) {
 	return dearer
 }
 
-// judge says which pairs got dearer and returns how many did without being allowed
-// to. allow may be nil.
+// judge prints the pairs that regressed and returns how many of them allow does not match. allow
+// may be nil.
 func judge(out io.Writer, pairs []*pair, allow *regexp.Regexp) int {
 	regressed := 0
 	for _, p := range pairs {

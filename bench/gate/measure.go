@@ -23,19 +23,18 @@ import (
 const prefix = "BenchmarkHot"
 
 const (
-	// iterations is how often a benchmark runs for its allocations: often enough
-	// that buffers which grow at first do not count.
+	// iterations is how often a benchmark runs to count allocations, enough to amortize initial
+	// buffer growth.
 	iterations = 1000
-	// repeats is how often that is done. The least counts, because what runs in
-	// the background only adds.
+	// repeats is the number of such runs. The minimum is used, because background work only adds.
 	repeats = 3
-	// countedNs is how much work instructions are counted for, by the time that it
-	// takes without Valgrind: a hundred times what the start of a process varies by.
+	// countedNs is the amount of work to count instructions for, as run time without Valgrind: 100
+	// times the variation of process start-up.
 	countedNs = 10e6
 )
 
-// environment leaves the benchmark's goroutines alone: no collector that empties
-// pools, no second processor that changes the order of things.
+// environment makes benchmarks deterministic: no GC that empties pools, and no parallelism or
+// preemption that reorders goroutines.
 var environment = []string{"GOMAXPROCS=1", "GOGC=off", "GODEBUG=asyncpreemptoff=1"}
 
 // figures are what one benchmark costs for an operation.
@@ -55,8 +54,7 @@ type pair struct {
 
 func (p *pair) String() string { return p.pkg + " " + p.name }
 
-// measure finds the allocations of what both trees have. It tells out what is
-// left out.
+// measure counts the allocations of the benchmarks that both trees have, and prints what it skips.
 func measure(ctx context.Context, out io.Writer, before, after *tree, all bool) ([]*pair, error) {
 	var pairs []*pair
 	unchanged := 0
@@ -155,7 +153,7 @@ func countAll(ctx context.Context, out io.Writer, pairs []*pair, trees [2]*tree,
 	wg.Wait()
 	if ctx.Err() == nil && limited.Err() != nil {
 		fmt.Fprintln(out, "-within expired before all instructions were counted")
-		return nil // what failed did so because it was ended
+		return nil // the errors are due to the deadline
 	}
 	return errors.Join(errs...)
 }
@@ -185,9 +183,9 @@ func countPackage(ctx context.Context, pkg string, pairs []*pair, trees [2]*tree
 	return nil
 }
 
-// count finds the instructions of an operation in both trees from those of a run of n. It believes
-// that there are more of them only if longer runs say so, too: what a benchmark does once, or
-// in the background, differs by millions between two runs of the same binary.
+// count derives the instructions per operation in both trees from a run of n. It accepts an
+// increase only if longer runs confirm it, because setup and background work vary by millions
+// between runs of one binary.
 func (p *pair) count(run func(side, n int) (float64, error)) error {
 	for _, times := range []int{1, 4, 8} {
 		p.counted = times * max(10, int(countedNs/min(p.before.ns, p.after.ns)))

@@ -24,8 +24,8 @@ func (t *tree) binary(pkg string) string {
 	return filepath.Join(t.bin, filepath.Base(pkg)+".test")
 }
 
-// place returns the directory of a package in this tree, or "". One that has moved
-// since is known by its name.
+// place returns a package's directory in this tree, or "". A package that has moved is found by its
+// name.
 func (t *tree) place(pkg string) string {
 	for _, p := range t.packages {
 		if filepath.Base(p) == filepath.Base(pkg) {
@@ -98,9 +98,8 @@ func prepare(ctx context.Context, work string, trees ...*tree) error {
 		if err := os.Mkdir(t.bin, 0o755); err != nil {
 			return err
 		}
-		// The flags are those of the released binary, whose packages are in the
-		// build cache then, and they leave nothing of the tree's path in the
-		// result.
+		// These are the release build's flags, so its packages are already in the build cache. They
+		// also keep the tree's path out of the binary.
 		args := []string{"test", "-c", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", t.bin}
 		for _, p := range t.packages {
 			args = append(args, "./"+p)

@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// Pauses between two looks for leaders. They are short, so that what a failover
-// takes is the server's doing.
+// Backoff between leader lookups. It is short, so that failover times reflect the broker.
 const (
 	pauseMin = 20 * time.Millisecond
 	pauseMax = 500 * time.Millisecond
@@ -16,7 +15,7 @@ const (
 func (p *Producer) lookForLeaders() {
 	select {
 	case p.moved <- struct{}{}:
-	default: // it will look anyway
+	default: // a wake-up is already pending
 	}
 }
 
@@ -34,7 +33,7 @@ func (p *Producer) findLeaders(ctx context.Context) {
 		}
 		addrs, err := p.cfg.Leaders(ctx)
 		if err == nil && p.connect(ctx, addrs) == 0 {
-			pause = pauseMin // for the answer may be out of date
+			pause = pauseMin // the metadata may be stale
 			continue
 		}
 		pause = min(max(2*pause, pauseMin), pauseMax)
@@ -54,8 +53,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// connect gives partitions without a connection one to the address of their
-// leader, and returns how many could not get any that need one.
+// connect connects unconnected partitions to their leaders, and returns how many still need a
+// connection.
 func (p *Producer) connect(ctx context.Context, addrs []string) (missing int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -82,8 +81,8 @@ func (p *Producer) connect(ctx context.Context, addrs []string) (missing int) {
 	return missing
 }
 
-// drop forgets a connection that ended. Partitions with batches under way follow
-// when those are finished.
+// drop removes a closed connection. Partitions with batches in flight are disconnected when those
+// finish.
 func (p *Producer) drop(c *conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -18,15 +18,15 @@ import (
 	"chronik/protocol/batch"
 )
 
-// Config says what a Producer writes and how.
+// Config configures a Producer.
 type Config struct {
 	Topic      string
 	Partitions int
 	ClientID   string
 	// Acks is Kafka's: -1 for all in-sync replicas, 1 for the leader, 0 for none.
 	Acks int16
-	// ID and Epoch are those of an idempotent producer (KIP-98); ID -1: the
-	// broker cannot tell repeated batches, which may double and reorder records.
+	// ID and Epoch identify an idempotent producer (KIP-98). With ID -1, retries may duplicate and
+	// reorder records.
 	ID    int64
 	Epoch int16
 	Codec batch.Codec
@@ -34,15 +34,14 @@ type Config struct {
 	Linger time.Duration
 	// BatchBytes bounds a batch before compression.
 	BatchBytes int
-	// Began is the zero of all times that are durations.
+	// Began is the origin of all times given as durations.
 	Began time.Time
 	// Leaders returns the address of each partition's leader, empty if it has
 	// none. It is called again, after a pause, until all that are needed are known.
 	Leaders func(context.Context) ([]string, error)
-	// Dial connects to a broker; nil: by TCP and nothing else.
+	// Dial connects to a broker. If nil, plain TCP is used.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// Done takes the outcome of each batch, for one partition in order and from one
-	// goroutine at a time.
+	// Done receives the outcome of each batch. Calls for one partition are sequential and in order.
 	Done func(Outcome)
 }
 
@@ -53,22 +52,21 @@ type Outcome struct {
 	Offset  int64
 	Records int
 	Bytes   int // of keys and values
-	// Due tells when the records were due, in their order. It is valid until Done
-	// returns.
+	// Due lists the records' scheduled send times, in order. It is valid until Done returns.
 	Due []Due
-	// Err tells that the broker refused the batch for good.
+	// Err is set if the broker rejected the batch with an error that is not retried.
 	Err error
 }
 
-// Due is a number of records that follow each other and were due together.
+// Due is a number of consecutive records with the same scheduled send time.
 type Due struct {
 	At      time.Duration
 	Records int
 }
 
 const (
-	// inFlight is how many requests are under way to a broker: it knows repetitions
-	// of as many batches that an idempotent producer sent last to a partition.
+	// inFlight is the maximum number of requests in flight per broker. A broker deduplicates only
+	// that many of an idempotent producer's latest batches per partition.
 	inFlight = 5
 	// requestBytes bounds a request, but for its last batch.
 	requestBytes = 4 << 20
@@ -80,7 +78,7 @@ type Producer struct {
 	zeroMs int64
 	stop   context.CancelFunc
 	wg     sync.WaitGroup
-	moved  chan struct{} // tells that a partition has no connection
+	moved  chan struct{} // signals that a partition has no connection
 
 	mu    sync.Mutex
 	parts []partition
@@ -92,9 +90,9 @@ type partition struct {
 	conn   *conn      // to the leader; nil: it has to be found
 	open   *pending   // takes records
 	closed []*pending // wait to be sent, in order
-	flying int        // batches that are under way
-	// again are batches without a final answer, and all after them. They are
-	// sent again, in their order, when none is under way any longer.
+	flying int        // batches in flight
+	// again holds the batches to retry and all later ones. They are resent in order once none is in
+	// flight.
 	again    []*pending
 	listed   bool // in conn.ready
 	sequence int32
@@ -185,7 +183,7 @@ func (p *Producer) seal(part *partition) {
 	part.open = nil
 }
 
-// hurry makes what is listed leave without waiting for more.
+// hurry sends the partition's batches without waiting for linger.
 func (part *partition) hurry() {
 	if part.conn != nil {
 		part.conn.urgent = true
@@ -193,7 +191,7 @@ func (part *partition) hurry() {
 	}
 }
 
-// Flush makes everything leave without waiting for more.
+// Flush sends all batches without waiting for linger.
 func (p *Producer) Flush() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -221,14 +219,14 @@ func (p *Producer) list(part *partition, index int32) {
 	}
 }
 
-// finish takes the answer to a batch.
+// finish handles the response to a batch.
 func (p *Producer) finish(b *pending, offset int64, err error) {
 	p.mu.Lock()
 	part := &p.parts[b.partition]
 	repeat := retriable(err)
 	if len(part.again) > 0 && p.cfg.ID >= 0 {
-		// It was refused for what happened to the batch before it, or else the
-		// broker will know it again: the outcomes must come in order.
+		// Either the previous batch caused its rejection, or the broker will deduplicate it.
+		// Retrying keeps outcomes in order.
 		repeat = true
 	}
 	p.mu.Unlock()
@@ -266,7 +264,7 @@ func (b *pending) encode() {
 	b.encoded = encoded
 }
 
-// errLost is the outcome of a batch that was under way when its connection ended.
+// errLost is the outcome of a batch that was in flight when its connection closed.
 var errLost = errors.New("connection lost")
 
 func retriable(err error) bool {

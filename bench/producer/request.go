@@ -19,10 +19,9 @@ import (
 const produceVersion = 7
 
 const (
-	// Batches up to copyMax bytes are copied into the request, larger ones are
-	// written from where they are.
+	// Batches up to copyMax bytes are copied into the request; larger ones are written in place.
 	copyMax = 2 << 10
-	// answerMax bounds an answer, in bytes.
+	// answerMax bounds a response, in bytes.
 	answerMax = 64 << 20
 )
 
@@ -91,8 +90,7 @@ func (r *request) weave() {
 	}
 }
 
-// readAnswer reads the answer to the request. An error means that the connection
-// is of no use any longer.
+// readAnswer reads the response. After an error the connection is unusable.
 func (r *request) readAnswer(br *bufio.Reader) error {
 	var size [4]byte
 	if _, err := io.ReadFull(br, size[:]); err != nil {
@@ -127,7 +125,7 @@ func (r *request) decode(answer []byte) error {
 	parts := resp.Topics[0].Partitions
 	for i, b := range r.batches {
 		at := i
-		for k := 0; parts[at].Partition != b.partition; k++ { // another order than ours
+		for k := 0; parts[at].Partition != b.partition; k++ { // the response may use another order
 			if k == len(parts) {
 				return fmt.Errorf("response lacks partition %d", b.partition)
 			}
@@ -138,7 +136,7 @@ func (r *request) decode(answer []byte) error {
 	return nil
 }
 
-// fail finishes the batches of a request that will get no answer.
+// fail finishes the batches of a request that will get no response.
 func (r *request) fail(p *Producer) {
 	if r == nil {
 		return

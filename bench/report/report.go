@@ -23,7 +23,7 @@ type Report struct {
 	Result *Result `json:"result,omitempty"`
 	// Results are those of a sweep or a suite, in the order of the runs.
 	Results []Result `json:"results,omitempty"`
-	// Notes say in words what a reader must know about the figures.
+	// Notes are caveats about the results.
 	Notes []string `json:"notes,omitempty"`
 }
 
@@ -80,9 +80,9 @@ type Result struct {
 	Partitions int    `json:"partitions"`
 	RecordSize string `json:"record_size"`
 	Clients    int    `json:"clients"`
-	// Concurrency is how many records were under way at most.
+	// Concurrency is the maximum number of records in flight.
 	Concurrency int `json:"concurrency"`
-	// Seconds is how long was measured, without warm-up and drain.
+	// Seconds is the measured time, without warm-up and drain.
 	Seconds float64 `json:"seconds"`
 	// Records and Bytes were acknowledged, or read by a workload that only
 	// reads, within those seconds. Bytes are those of keys and values.
@@ -90,19 +90,19 @@ type Result struct {
 	Bytes            int64   `json:"bytes"`
 	RecordsPerSecond float64 `json:"records_per_second"`
 	MBPerSecond      float64 `json:"mb_per_second"`
-	// LatencyOf says between which two moments latency was measured.
+	// LatencyOf describes what Latency measures.
 	LatencyOf string  `json:"latency_of"`
 	Latency   Latency `json:"latency_ms"`
 	// Percentiles is the same distribution in more points.
 	Percentiles []Percentile `json:"percentiles"`
-	// Acknowledged is the latency from when the record was due to its
-	// acknowledgement, where Latency is something else.
+	// Acknowledged is the latency from a record's scheduled send time to its acknowledgement, for
+	// workloads in which Latency measures something else.
 	Acknowledged *Latency `json:"acknowledged_ms,omitempty"`
-	// LagP99Ms is how late records left the tool, against an open loop's
-	// schedule: waits for the server are in it, and the tool's own delays.
+	// LagP99Ms is how late records were sent relative to an open loop's schedule. It includes
+	// waiting for the broker and the tool's own delays.
 	LagP99Ms *float64 `json:"schedule_lag_p99_ms,omitempty"`
 	Series   []Tick   `json:"series"`
-	// Server and Client are what the processes took while measured.
+	// Server and Client are the processes' resource usage during the measurement.
 	Server *Usage `json:"server_usage,omitempty"`
 	Client *Usage `json:"client_usage,omitempty"`
 	// Reads is the reading side of a workload that writes and reads.
@@ -148,11 +148,11 @@ type Tick struct {
 	ServerRSSMB      float64 `json:"server_rss_mb,omitempty"`
 }
 
-// Usage is what processes took of the machine.
+// Usage is the CPU and memory usage of processes.
 type Usage struct {
 	CPUSeconds float64 `json:"cpu_seconds"`
-	// CPUPerMillion are seconds of processor time for a million records. In a
-	// catch-up those that were read count, too.
+	// CPUPerMillion is CPU seconds per million records. In a catch-up run, consumed records count
+	// too.
 	CPUPerMillion float64 `json:"cpu_seconds_per_million_records"`
 	Cores         float64 `json:"cores"`
 	RSSMaxMB      float64 `json:"rss_max_mb"`
@@ -174,9 +174,9 @@ type Reads struct {
 type CatchUp struct {
 	Before Latency `json:"produce_latency_ms_before"`
 	During Latency `json:"produce_latency_ms_during"`
-	// P99Ratio is during by before.
+	// P99Ratio is the p99 during catch-up divided by the p99 before it.
 	P99Ratio float64 `json:"p99_ratio"`
-	// Done tells that the reader caught up within the run's duration.
+	// Done reports whether the consumer caught up within the run.
 	Done bool `json:"caught_up"`
 }
 
@@ -198,10 +198,10 @@ type Failover struct {
 type Transactions struct {
 	Committed int64   `json:"committed"`
 	PerSecond float64 `json:"per_second"`
-	// Plain are the records per second of the same load without transactions, measured in
-	// turn with it.
+	// Plain is the records per second of the same load without transactions, measured alternately
+	// with it.
 	Plain float64 `json:"records_per_second_without,omitempty"`
-	// Syncs is how many blocks the disk made durable per second, one after the other.
+	// Syncs is the disk's rate of sequential one-block fsyncs per second.
 	Syncs float64 `json:"disk_syncs_per_second,omitempty"`
 }
 

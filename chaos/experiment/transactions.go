@@ -17,8 +17,8 @@ import (
 	"chronik/chaos/workload"
 )
 
-// transactions are clients that write to an input in transactions, and others that copy what
-// is committed there, each record once. Half of them are of the time before transaction.version 2.
+// transactions runs clients that write to an input topic in transactions, and clients that copy its
+// committed records exactly once. Half of them use the protocol from before transaction.version 2.
 type transactions struct {
 	input, copies *workload.Target
 	h             *history.Transactions
@@ -37,17 +37,17 @@ type transactions struct {
 const (
 	// txnPartitions are those of the input, and of the copies.
 	txnPartitions = 4
-	// txnTimeout is how long a transaction may be open that its client has forgotten.
+	// txnTimeout is the transaction timeout, which ends abandoned transactions.
 	txnTimeout = 5 * time.Second
-	// txnLife is the mean time after which a client vanishes, whatever it does, and comes back.
+	// txnLife is the mean time after which a client abruptly stops and restarts.
 	txnLife = 10 * time.Second
 	// txnPause is the time between two transactions of a writer.
 	txnPause = 20 * time.Millisecond
-	// endLimit bounds the end of a transaction: a client that is not answered begins anew.
+	// endLimit bounds a commit or abort. A client that gets no response restarts.
 	endLimit = 30 * time.Second
 )
 
-// offsetsTopic is where groups, and so copiers, commit how far they have got.
+// offsetsTopic holds the copiers' committed offsets.
 const offsetsTopic = "__consumer_offsets"
 
 // start creates the topics, and starts as many writers as copiers.
@@ -68,7 +68,7 @@ func (x *transactions) start(ctx context.Context, target *workload.Target, clien
 	return nil
 }
 
-// lives has a client work until it vanishes, and begin again under the same transactional id.
+// lives runs a client repeatedly under the same transactional ID, stopping it abruptly each time.
 func (x *transactions) lives(until context.Context, wg *sync.WaitGroup, seed uint64, n int, prefix string, work func(context.Context, *rand.Rand, []kgo.Opt) error) {
 	rng := rand.New(rand.NewPCG(seed, 3000+uint64(n))) //nolint:gosec // a small number
 	opts := []kgo.Opt{kgo.TransactionalID(fmt.Sprintf("%s%d", prefix, n)), kgo.TransactionTimeout(txnTimeout), kgo.ProducerLinger(0)}
@@ -120,7 +120,7 @@ func (x *transactions) writeOne(life context.Context, rng *rand.Rand, cl *kgo.Cl
 		records[i] = &kgo.Record{Key: []byte(text), Value: []byte(text)}
 	}
 	if err := cl.ProduceSync(life, records...).FirstErr(); err != nil {
-		return err // who comes next ends the transaction
+		return err // the next incarnation ends the transaction
 	}
 	end, cancel := context.WithTimeout(life, endLimit)
 	defer cancel()
@@ -135,7 +135,7 @@ func (x *transactions) writeOne(life context.Context, rng *rand.Rand, cl *kgo.Cl
 	return err
 }
 
-// copy copies committed records as a member of a group, as long as all goes well.
+// copy copies committed records as a group member until an error occurs.
 func (x *transactions) copy(life context.Context, _ *rand.Rand, opts []kgo.Opt) error {
 	s, err := kgo.NewGroupTransactSession(x.input.Options(append(opts,
 		kgo.ConsumerGroup(x.group), kgo.ConsumeTopics(x.input.Names()...), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
@@ -194,8 +194,8 @@ func (x *transactions) topics() []string {
 	return append(append(x.input.Names(), x.copies.Names()...), offsetsTopic)
 }
 
-// settle waits until no transaction holds back readers any more from what was written up to
-// now, or altogether if no client is at work.
+// settle waits until no open transaction blocks read_committed consumers from the records written
+// so far. If the clients have stopped, it waits until none is open.
 func (x *transactions) settle(ctx context.Context, working bool) []history.Violation {
 	began := time.Now()
 	bounded, cancel := context.WithTimeout(ctx, x.stableLimit)
@@ -227,7 +227,7 @@ func (x *transactions) settle(ctx context.Context, working bool) []history.Viola
 	return []history.Violation{{Kind: history.Hanging, Detail: fmt.Sprintf("%v after the last fault or client ended: %v", time.Since(began).Round(time.Second), err)}}
 }
 
-// finish ends the writing, and the copying once all is copied.
+// finish stops the writers, and the copiers once everything is copied.
 func (x *transactions) finish(ctx context.Context, limit time.Duration) []history.Violation {
 	x.end()
 	x.writers.Wait()
@@ -244,8 +244,8 @@ func (x *transactions) finish(ctx context.Context, limit time.Duration) []histor
 	return x.settle(ctx, false)
 }
 
-// awaitAllCopied waits until the copiers have committed that they have got to the last
-// committed record of each partition.
+// awaitAllCopied waits until the copiers' committed offsets are past the last committed record of
+// each partition.
 func (x *transactions) awaitAllCopied(ctx context.Context) error {
 	logs, err := x.input.ReadCommitted(ctx)
 	if err != nil {

@@ -12,9 +12,9 @@ type Entry struct {
 	Value  Value
 }
 
-// Check compares the history with the logs, each read from its first offset
-// (0) to its end in the order the broker served it, and returns everything
-// that is wrong, by partition and offset. No client may be at work.
+// Check compares the history with the logs and returns all violations, by partition and offset.
+// Each log must be complete from offset 0, in the order that the broker served it. All clients must
+// have stopped.
 func (h *History) Check(logs map[Partition][]Entry) []Violation {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -54,8 +54,8 @@ type checker struct {
 	seen map[Value]place
 }
 
-// log checks a partition's records by themselves: dense offsets, known values,
-// none twice, producers in order.
+// log checks a partition on its own: consecutive offsets, known values, no duplicates, and each
+// producer's order.
 func (c *checker) log(p Partition, entries []Entry) {
 	last := make(map[int32]int64)
 	for i, e := range entries {
@@ -77,8 +77,8 @@ func (c *checker) log(p Partition, entries []Entry) {
 		}
 		c.seen[v] = place{p, e.Offset}
 		if c.h.failed[v] {
-			// Its producer went on without it, and a server may have read it from
-			// a connection that is gone: it may come late.
+			// The producer moved on without this record. A broker may still read it from a closed
+			// connection, so it may arrive late.
 			continue
 		}
 		if v.Seq < last[v.Producer] {
@@ -88,7 +88,7 @@ func (c *checker) log(p Partition, entries []Entry) {
 	}
 }
 
-// told checks a partition's records against what clients were told of them.
+// told checks a partition against the responses that clients received.
 func (c *checker) told(p Partition, entries []Entry) {
 	part := c.h.partitions[p]
 	if part == nil {

@@ -38,29 +38,28 @@ func ParseValue(s string) (Value, error) {
 	return Value{Producer: int32(p), Seq: n}, nil
 }
 
-// Promise is what a producer may expect beyond its acknowledgements.
+// Promise is a producer's delivery guarantee.
 type Promise int
 
 const (
-	// AtLeastOnce is a producer that sends again after a lost answer, and may
-	// so write a record twice and out of order.
+	// AtLeastOnce is a producer that retries after a lost response, and so may duplicate and
+	// reorder records.
 	AtLeastOnce Promise = iota
-	// InOrderOnce is a producer whose records must be in the log once at most
-	// and, within a partition, in the order sent: an idempotent one, or one
-	// that never sends again and waits for each answer.
+	// InOrderOnce is a producer whose records appear at most once and, within a partition, in
+	// order. It is idempotent, or it never retries and waits for each response.
 	InOrderOnce
 )
 
 // Kind classifies a [Violation].
 type Kind string
 
-// What can be wrong.
+// Kinds of violations in the logs.
 const (
 	Lost          Kind = "lost"           // acknowledged, but not at its offset
 	Changed       Kind = "changed"        // an offset shows another record than it did
 	Duplicate     Kind = "duplicate"      // one record at two offsets
 	Reordered     Kind = "reordered"      // a producer's records changed order
-	Unknown       Kind = "unknown"        // nobody sent this
+	Unknown       Kind = "unknown"        // no producer sent this record
 	Hole          Kind = "hole"           // offsets are not dense
 	WatermarkBack Kind = "watermark back" // a high watermark went back, or ran ahead of the log
 	CommitBack    Kind = "commit back"    // a committed offset went back
@@ -68,7 +67,7 @@ const (
 	AckTwice      Kind = "acked twice"    // one offset was given to two records
 )
 
-// Violation is something that must not be.
+// Violation is a broken guarantee.
 type Violation struct {
 	Kind      Kind      `json:"kind"`
 	Partition Partition `json:"partition"` // zero if it is not about one
@@ -102,7 +101,7 @@ type producer struct {
 	sent    int64
 }
 
-// partition is what clients were told about one partition.
+// partition holds the responses that clients received about one partition.
 type partition struct {
 	acked      []Value          // by offset; zero: nothing was acknowledged there
 	delivered  []Value          // by offset; zero: nothing was delivered from there
@@ -170,7 +169,7 @@ func (h *History) Acks() int {
 	return h.acks
 }
 
-// Delivered notes that a consumer was given v. What was seen once must stay.
+// Delivered records that a consumer received v. An offset must never show another value later.
 func (h *History) Delivered(p Partition, offset int64, v Value) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -180,10 +179,8 @@ func (h *History) Delivered(p Partition, offset int64, v Value) {
 	}
 }
 
-// Watermark notes a high watermark that an observer saw. Calls for one observer
-// and partition must be in the order of the observations, of which no two
-// overlap. Observers are apart from each other: what one sees late is no step
-// back.
+// Watermark records a high watermark that an observer saw. Calls for one observer and partition
+// must be in the order of non-overlapping observations. Observers are not compared with each other.
 func (h *History) Watermark(observer string, p Partition, offset int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -195,8 +192,7 @@ func (h *History) Watermark(observer string, p Partition, offset int64) {
 	part.watermarks[observer] = offset
 }
 
-// Served notes a whole log as a node served it. Whoever serves it later must
-// serve the same at each of its offsets.
+// Served records a whole log as one node served it. Every later read must agree at each offset.
 func (h *History) Served(p Partition, entries []Entry) {
 	for _, e := range entries {
 		h.Delivered(p, e.Offset, e.Value)

@@ -6,24 +6,23 @@ import (
 	"slices"
 )
 
-// What can be wrong with what consumers are given, and with what producers are
-// told of failures.
+// Kinds of violations that consumers, producers and the run observe.
 const (
-	Unseen      Kind = "unseen"              // acknowledged, but a group that read to the end was never given it
+	Unseen      Kind = "unseen"              // acknowledged, but never delivered to a group that read to the end
 	PollBack    Kind = "non-monotonic poll"  // a consumer was given an earlier offset after a later one
 	PollSkip    Kind = "skipped offsets"     // a consumer was not given what lies between two offsets
 	Unavailable Kind = "unavailable"         // a partition could not be written to for too long
-	Metadata    Kind = "metadata"            // the cluster's topics are not what clients were told
-	Crashed     Kind = "ended by itself"     // a node ended that nothing was done to
-	Unclean     Kind = "unclean stop"        // a node that was to stop in good order did not
+	Metadata    Kind = "metadata"            // topic metadata contradicts earlier responses
+	Crashed     Kind = "ended by itself"     // a node exited although no fault explains it
+	Unclean     Kind = "unclean stop"        // a graceful shutdown failed
 	Bug         Kind = "bug in the log"      // a node logged what must never happen
-	Refused     Kind = "refused"             // a producer that repeats was told that records failed
-	Unanswered  Kind = "unanswered"          // a request got neither an answer nor an error
-	Stuck       Kind = "stuck after healing" // something does not get on although nothing is broken any more
-	NeverStruck Kind = "never struck"        // a fault did not find what it aims at in the whole run
+	Refused     Kind = "refused"             // a retrying producer got an error for records
+	Unanswered  Kind = "unanswered"          // a request got neither a response nor an error
+	Stuck       Kind = "stuck after healing" // no progress although all faults have ended
+	NeverStruck Kind = "never struck"        // a fault's target never matched
 )
 
-// groupSeen is what the members of a group were given of a partition.
+// groupSeen is the set of a partition's offsets that a group received.
 type groupSeen []uint64 // a bit for each offset
 
 func (g *groupSeen) set(offset int64) {
@@ -37,8 +36,7 @@ func (g groupSeen) has(offset int64) bool {
 	return offset/64 < int64(len(g)) && g[offset/64]&(1<<(offset%64)) != 0
 }
 
-// Poller is one consumer's time with one partition, from its assignment on. Its
-// methods may be called from one goroutine at a time.
+// Poller tracks one consumer's assignment of one partition. It is not safe for concurrent use.
 type Poller struct {
 	h     *History
 	group string
@@ -47,9 +45,9 @@ type Poller struct {
 	next  int64 // offset expected next; -1 before the first
 }
 
-// Assigned begins a consumer's time with a partition. Call it before the consumer
-// fetches where its group had got to: what was committed by then it must not be
-// given from before. The group may be empty for a consumer of its own.
+// Assigned begins an assignment. Call it before the consumer fetches the group's committed offset:
+// the consumer must not receive records below what was committed by then. group is empty for a
+// standalone consumer.
 func (h *History) Assigned(group string, p Partition) *Poller {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -60,8 +58,8 @@ func (h *History) Assigned(group string, p Partition) *Poller {
 	return &Poller{h: h, group: group, at: p, floor: floor, next: -1}
 }
 
-// Polled notes that the consumer was given a record. Offsets come densely: the
-// logs under test hold nothing but records.
+// Polled records that the consumer received a record. Offsets must be consecutive, because the logs
+// under test have no control records.
 func (s *Poller) Polled(offset int64, v Value) {
 	s.h.Delivered(s.at, offset, v)
 	s.h.mu.Lock()
@@ -105,8 +103,8 @@ func (h *History) CommitAcked(group string, p Partition, offset int64) {
 	c.floor = max(c.floor, offset)
 }
 
-// CommitFloor returns the highest offset that a commit of the group was
-// acknowledged for. Who fetches the committed offset later must see no less.
+// CommitFloor returns the group's highest acknowledged commit. A later offset fetch must not return
+// less.
 func (h *History) CommitFloor(group string, p Partition) int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -128,8 +126,8 @@ func (h *History) CommitFetched(group string, p Partition, floor, offset int64) 
 	}
 }
 
-// Failed notes that a producer was told that a record could not be written. It may
-// be in the log all the same: that is allowed, and counted.
+// Failed records that a producer got an error for a record. The record may still be in the log,
+// which is allowed and counted.
 func (h *History) Failed(v Value) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -157,8 +155,7 @@ func (h *History) Counts() Counts {
 	return c
 }
 
-// Indeterminate returns how many records that a producer was told have failed are
-// in the logs.
+// Indeterminate returns how many records that were reported as failed are in the logs.
 func (h *History) Indeterminate(logs map[Partition][]Entry) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -202,7 +199,8 @@ func (h *History) CheckSeen(group string) []Violation {
 	return out
 }
 
-// SeenTo tells if the group was given the record before each of these ends.
+// SeenTo returns the partitions in which the group has not received the record before the given end
+// offset.
 func (h *History) SeenTo(group string, ends map[Partition]int64) (behind []Partition) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -215,7 +213,7 @@ func (h *History) SeenTo(group string, ends map[Partition]int64) (behind []Parti
 	return behind
 }
 
-// Noted returns what was wrong with what clients saw, without the logs.
+// Noted returns the violations that clients observed, without checking the logs.
 func (h *History) Noted() []Violation {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -6,15 +6,15 @@ import (
 	"sync"
 )
 
-// What can be wrong with transactions.
+// Kinds of violations of transactions.
 const (
-	AbortedRead Kind = "aborted read"        // somebody got what was not committed
+	AbortedRead Kind = "aborted read"        // a read_committed consumer received an uncommitted record
 	Torn        Kind = "torn transaction"    // part of it is committed
-	Hanging     Kind = "hanging transaction" // it holds back readers and does not end
+	Hanging     Kind = "hanging transaction" // it blocks read_committed consumers and does not end
 )
 
-// Transactions are what clients know of the transactions by which they wrote to an input.
-// Others copy each of its committed records once. All methods are goroutine-safe.
+// Transactions records the transactions that clients wrote to an input topic. Other clients copy
+// each committed record exactly once. All methods are safe for concurrent use.
 type Transactions struct {
 	mu   sync.Mutex
 	all  []*Transaction
@@ -33,11 +33,11 @@ type Transaction struct {
 type Outcome int
 
 const (
-	// Aborted is the outcome unless the client has asked for another one.
+	// Aborted is the outcome unless the client has requested a commit.
 	Aborted Outcome = iota
-	// InDoubt is that of a commit that was not answered.
+	// InDoubt is the outcome of a commit without a response.
 	InDoubt
-	// Committed tells that readers get all of it.
+	// Committed means that consumers must receive all of its records.
 	Committed
 )
 
@@ -87,8 +87,8 @@ func (t *Transactions) Count(o Outcome) (n int) {
 	return n
 }
 
-// Check compares the history with what readers of committed records get of the input and of
-// the copies, all of which have the values of their originals. No client may be at work.
+// Check compares the history with the committed records of the input and of the copies, which keep
+// the values of their originals. All clients must have stopped.
 func (t *Transactions) Check(input, copies map[Partition][]Entry) []Violation {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 	"chronik/chaos/history"
 )
 
-// state is a topic's. Its id is zero while only requests without an answer can have
-// created it: whoever sees it first tells it.
+// state is the model of one topic. Its id is zero while only requests without a response can have
+// created it; the first response that shows the topic then sets it.
 type state struct {
 	there      bool
 	id         [16]byte
@@ -25,9 +25,8 @@ var model = porcupine.Model{
 	Step: func(s, in, out any) (bool, any) { return step(s.(state), in.(request), out.(Answer)) },
 }
 
-// step tells if a topic in a state could answer a request so, and its next state. A
-// request without an answer does what it can; if it never happened, the search puts
-// it behind everything else.
+// step reports whether a response is possible in a state, and returns the next state. A request
+// without a response takes effect if it can; if it never did, the search orders it last.
 func step(s state, r request, a Answer) (bool, state) {
 	switch a.Outcome {
 	case Missing:
@@ -60,7 +59,7 @@ func step(s state, r request, a Answer) (bool, state) {
 	}
 }
 
-// is tells if the topic is there and may have the id.
+// is reports whether the topic exists and may have the given ID.
 func (s state) is(id [16]byte) bool {
 	return s.there && (s.id == id || s.id == [16]byte{} || id == [16]byte{})
 }

@@ -19,19 +19,19 @@ import (
 type Options struct {
 	// Command is the program, see process.Options; Flags are what "start" gets beside addresses.
 	Command, Flags []string
-	// For is how long clients waste what there is.
+	// For is how long the wasteful clients run.
 	For time.Duration
-	// Settle is how long the node may take afterwards until it is as before.
+	// Settle is how long the node may take afterwards to release their resources.
 	Settle time.Duration
 	// Log is told what happens; it may be nil.
 	Log func(format string, args ...any)
 }
 
-// Report is what came of a run.
+// Report is the result of a run.
 type Report struct {
 	// Peak is the most resident memory, in bytes.
 	Peak int64
-	// Waits has the longest wait of each client that behaves.
+	// Waits has the longest wait of each well-behaved client.
 	Waits map[string]time.Duration
 	// Before and After are what the node held without clients.
 	Before, After Held
@@ -43,14 +43,14 @@ type Held struct {
 	RequestBytes, Resident  int64
 }
 
-// Tolerances of what stays: pools of goroutines, and memory that holds the newest records or is
-// given back slowly. With it a fresh node is still within the smallest budget.
+// Allowed growth after the run, for goroutine pools and for memory that caches recent records or is
+// released slowly. With it, a fresh node still fits the smallest memory budget.
 const (
 	moreGoroutines = 50
 	moreResident   = 160 << 20
 )
 
-// asBefore returns what is left that was not there before.
+// asBefore fails if the node holds more than before, beyond the allowed growth.
 func (h Held) asBefore(before Held) error {
 	var errs []error
 	still := func(what string, now, limit int64) {
@@ -71,8 +71,8 @@ type node struct {
 	pid          int
 }
 
-// Run starts a node and its clients. An error means that a client that behaves was failed,
-// or that the node did not get back to what it was; the report is complete as far as that goes.
+// Run starts a node and its clients. An error means that a well-behaved client failed, or that the
+// node did not release its resources. The report is filled in up to that point.
 func Run(ctx context.Context, opts Options) (r Report, err error) {
 	if opts.Log == nil {
 		opts.Log = func(string, ...any) {}
@@ -119,7 +119,7 @@ func Run(ctx context.Context, opts Options) (r Report, err error) {
 	}
 }
 
-// crowd has all clients at work for a while, and returns the longest waits of those that behave.
+// crowd runs all clients and returns the longest waits of the well-behaved ones.
 func (n *node) crowd(ctx context.Context, opts *Options) (waits map[string]time.Duration, err error) {
 	ctx, cancel := during(ctx, opts.For)
 	defer cancel()
@@ -154,8 +154,8 @@ func (n *node) crowd(ctx context.Context, opts *Options) (waits map[string]time.
 	return waits, err
 }
 
-// during returns a context that ends after a while, but has no deadline: a dial takes that for its
-// socket's, and fails by it a moment before the context tells that it has ended.
+// during returns a context that is canceled after d but has no deadline. A dial would copy a
+// deadline to its socket and could fail just before the context is done.
 func during(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	timer := time.AfterFunc(d, cancel)

@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// figures are what a node holds when nobody asks anything of it.
+// figures is the resource usage of an idle node.
 type figures struct {
-	Heap       float64 `json:"heap_bytes"` // at which the next collection begins: follows what the last one found alive
+	Heap       float64 `json:"heap_bytes"` // the next GC target, which follows the live heap
 	Goroutines float64 `json:"goroutines"`
 	Files      float64 `json:"open_files"`
 	Disk       float64 `json:"disk_bytes"`
 }
 
-// kinds are the figures with what they may grow by in the long run: a share of what
-// they were, and an amount that says nothing.
+// kinds lists the figures with their allowed long-term growth: a fraction, and an absolute amount
+// that counts as noise.
 var kinds = []struct {
 	name   string
 	of     func(figures) float64
@@ -30,10 +30,9 @@ var kinds = []struct {
 // leastSamples are needed to tell a leak from the warm-up.
 const leastSamples = 6
 
-// leaks returns what grows in the samples of one process, which are in the order of
-// time. The first third is the warm-up. The median of the last third must not exceed
-// that of the one before by more than is allowed: a figure that swings does not move
-// it, one that climbs does.
+// leaks returns the figures that grow in one process's samples, which are in time order. The first
+// third is warm-up. The median of the last third may exceed that of the middle third only by the
+// allowed growth; medians ignore oscillation but not a trend.
 func leaks(samples []figures) (found []string) {
 	if len(samples) < leastSamples {
 		return nil

@@ -16,7 +16,7 @@ import (
 	"chronik/chaos/report"
 )
 
-// take takes over what a run has found.
+// take copies the results of a run.
 func (n *round) take(r *report.Report) {
 	n.Acked, n.Failed, n.Polled, n.Gap = r.Counts.Acked, r.Counts.Failed, r.Counts.Polled, r.Gaps.Longest
 	for _, times := range r.Happened() {
@@ -37,11 +37,11 @@ func (n *round) take(r *report.Report) {
 	}
 }
 
-// looks is how often a node is looked at for its figures.
+// looks is the number of samples per node and round.
 const looks = 10
 
-// measure returns the least of what a node holds in a while without load: files are
-// removed after the next checkpoint, and connections end by and by.
+// measure returns the minimum of several samples of an idle node, because files are deleted only
+// after the next checkpoint and connections close gradually.
 func (s *soak) measure(ctx context.Context, node int) (least figures, err error) {
 	tick := time.NewTicker(min(max(s.length/100, 100*time.Millisecond), 10*time.Second))
 	defer tick.Stop()

@@ -55,7 +55,7 @@ func load(dir string) (*record, error) {
 	return rec, nil
 }
 
-// add appends a round. The file is replaced at once, so that an interrupt leaves it whole.
+// add appends a round and replaces the file atomically.
 func (r *record) add(n round) error {
 	r.Rounds = append(r.Rounds, n)
 	raw, err := json.MarshalIndent(r, "", "  ")
@@ -97,7 +97,7 @@ func (n *round) line(spent time.Duration) string {
 	return b.String()
 }
 
-// verdict tells what came of the soak; the error is what was found.
+// verdict prints the result, and returns the problems found as an error.
 func (r *record) verdict(w io.Writer) error {
 	var found []string
 	samples, most := make(map[string][]figures), 0

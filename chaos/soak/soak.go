@@ -26,17 +26,17 @@ var scenarioText []byte
 
 const (
 	nodes = 3
-	// victim is the number of the node that is killed again and again.
+	// victim is the index of the node that is killed repeatedly.
 	victim = 0
 	// killPause is how long it stays dead.
 	killPause = 2 * time.Second
-	// fullRound is the shortest round in which faults are as rare as the scenario and
-	// killEvery say. In a shorter one they come faster.
+	// fullRound is the shortest round that uses the fault intervals of the scenario and killEvery.
+	// Shorter rounds scale them down.
 	fullRound = 4 * time.Minute
 	killEvery = time.Minute
 )
 
-// soak is a soak under way.
+// soak is a soak test in progress.
 type soak struct {
 	options
 	rec *record
@@ -74,7 +74,7 @@ func (s *soak) run(ctx context.Context) (err error) {
 
 // round carries out one round.
 func (s *soak) round(ctx context.Context, n *round) error {
-	if err := s.clean(ctx); err != nil { // of what an interrupted round has left
+	if err := s.clean(ctx); err != nil { // topics of an interrupted round
 		return err
 	}
 	sc, err := s.scenario(n.Began)
@@ -132,7 +132,7 @@ func (s *soak) scenario(began time.Time) (*scenario.Scenario, error) {
 	return sc, nil
 }
 
-// often returns how often something happens that does so every d in a full round.
+// often scales an interval of a full round to this round's length.
 func (s *soak) often(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * min(1, float64(s.length)/float64(fullRound)))
 }
@@ -163,7 +163,7 @@ func (s *soak) kill(ctx, while context.Context, kills *int) error {
 			return nil
 		}
 		if s.c.Check(victim) != nil {
-			return nil // it has ended by itself, which the round notes
+			return nil // it has crashed, which the round reports
 		}
 		if err := s.c.Kill(victim); err != nil {
 			return err

@@ -12,8 +12,8 @@ import (
 	"chronik/chaos/history"
 )
 
-// Unstable returns the partitions of topics in which a transaction holds back readers of
-// committed records below an end, which is the present one where ends has none.
+// Unstable returns the partitions whose last stable offset is below the given end offset, or below
+// the high watermark if ends has none.
 func Unstable(ctx context.Context, cl *kgo.Client, ends map[history.Partition]int64, topics ...string) ([]history.Partition, error) {
 	admin := kadm.NewClient(cl)
 	now, err := admin.ListEndOffsets(ctx, topics...)
@@ -83,9 +83,8 @@ func (t *Target) ReadCommitted(ctx context.Context) (map[history.Partition][]his
 	return logs, nil
 }
 
-// CommittedTopic returns the name of a topic that a commit was answered for. From
-// version 10 on answers carry the topic's id alone, and the client does not
-// always look up the name.
+// CommittedTopic returns the name of a topic in an OffsetCommit response. From version 10,
+// responses carry only the topic ID, which the client does not always resolve.
 func CommittedTopic(req *kmsg.OffsetCommitRequest, t *kmsg.OffsetCommitResponseTopic) string {
 	for i := range req.Topics {
 		if t.Topic == "" && req.Topics[i].TopicID == t.TopicID {

@@ -31,16 +31,15 @@ func (g *Gaps) Acked(p history.Partition, now time.Time) {
 	g.last[p] = now
 }
 
-// Begin starts anew, for example when a node is killed: gaps that are over by
-// then do not count.
+// Begin resets the measurement. Gaps that have already ended no longer count.
 func (g *Gaps) Begin() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	clear(g.longest)
 }
 
-// Take returns the longest gap of each partition since Begin, sorted. A gap that
-// goes on counts as if it ended now.
+// Take returns the longest gap of each partition since Begin, sorted. An ongoing gap counts up to
+// now.
 func (g *Gaps) Take(now time.Time) Durations {
 	g.mu.Lock()
 	defer g.mu.Unlock()

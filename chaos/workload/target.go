@@ -15,13 +15,13 @@ import (
 	"chronik/chaos/history"
 )
 
-// Times to wait before a run counts as stuck.
+// Timeouts after which a run counts as stuck.
 const (
 	createLimit = time.Minute
 	readLimit   = 5 * time.Minute
 )
 
-// Target is what a workload works on.
+// Target is a cluster and the topics that a workload uses on it.
 type Target struct {
 	// Seeds are the addresses that clients are given.
 	Seeds []string
@@ -31,10 +31,10 @@ type Target struct {
 	Configs map[string]map[string]string
 	// Factor is the topics' replication factor.
 	Factor int16
-	// Patient leaves the clients' own times between retries as they are. Else
-	// clients come back quickly after a fault, for a round is short.
+	// Patient keeps the clients' default retry backoff. Otherwise clients retry quickly, because
+	// runs are short.
 	Patient bool
-	// Access are the options with which clients reach a locked cluster.
+	// Access holds the client options for a secured cluster.
 	Access []kgo.Opt
 }
 

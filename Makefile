@@ -23,10 +23,10 @@ help: ## list the targets
 build: ## build the static binary bin/chronik
 	CGO_ENABLED=0 go build -trimpath -ldflags "-s -w" -o bin/chronik ./cmd/chronik
 
-install: build ## put the program where the shell finds it, or into PREFIX/bin
+install: build ## install the binary into a directory on PATH, or into PREFIX/bin
 	@cmd/chronik/packaging/install bin/chronik '$(PREFIX)'
 
-release: ## build what people install into bin/release; PLATFORMS="linux/amd64 ..." for some
+release: ## build the release artifacts into bin/release; PLATFORMS="linux/amd64 ..." selects platforms
 	go run -C cmd/chronik/packaging/release . $(if $(PLATFORMS),-platforms '$(PLATFORMS)')
 
 run: build ## run a broker on 127.0.0.1:9092
@@ -38,10 +38,10 @@ test: ## run the quick test tier
 test-all: ## run every test at full depth, including clusters and processes
 	go test -tags integration -timeout 30m ./...
 
-sim: ## run simulated clusters that fail, SIM_SEEDS of them
+sim: ## run the deterministic simulation for the seeds in SIM_SEEDS
 	go run ./cmd/chronik sim --seeds $(SIM_SEEDS)
 
-planted: ## plant small bugs one by one, and show that tests catch them
+planted: ## run the mutation tests: plant small bugs and check that tests catch them
 	go test -tags integration -v -timeout 30m ./chaos/planted -plant
 
 race: ## run the tests under the race detector, with assertions
@@ -53,7 +53,7 @@ $(BIN)/golangci-lint:
 $(BIN)/gofumpt:
 	GOBIN=$(BIN) go install $(GOFUMPT)
 
-lint: $(BIN)/golangci-lint ## check style and layers
+lint: $(BIN)/golangci-lint ## run the linters, including the import rules
 	$(BIN)/golangci-lint run --allow-parallel-runners ./...
 
 fmt: $(BIN)/gofumpt $(BIN)/golangci-lint ## format the code
@@ -65,19 +65,19 @@ generate: ## regenerate generated files
 check-generated: generate ## fail if generated files are not up to date
 	git diff --exit-code
 
-fuzz-smoke: ## run every fuzz test for FUZZ_INPUTS
+fuzz-smoke: ## run every fuzz test on FUZZ_INPUTS inputs
 	.ci/fuzz $(FUZZ_INPUTS)
 
 cover: ## show test coverage by package
 	go test -tags integration -timeout 30m -cover ./...
 
-bench: build ## measure a broker started for it; ARGS adds flags, SERVER names another binary
+bench: build ## start a broker and benchmark it; ARGS adds flags, SERVER names another binary
 	./bin/chronik bench produce --server $(SERVER) $(ARGS)
 	./bin/chronik bench consume --server $(SERVER) $(ARGS)
 	./bin/chronik bench produce --server $(SERVER) --partitions 1000 $(ARGS)
 	./bin/chronik bench produce --server $(SERVER) --partitions 1 --concurrency 1 --linger 0 $(ARGS)
 
-bench-gate: ## compare allocations and instructions of the hot path with commit BASE; ALLOW names what may get dearer
+bench-gate: ## compare allocations and instructions of the hot path with commit BASE; ALLOW matches benchmarks that may regress
 	go run ./bench/gate -base '$(BASE)' -allow '$(ALLOW)' $(ARGS)
 
 bench-login: ## measure a correct first authentication while 1,000 clients retry wrong passwords; fails at 2 s
@@ -86,33 +86,33 @@ bench-login: ## measure a correct first authentication while 1,000 clients retry
 bench-peers: ## measure Chronik, Apache Kafka and NATS JetStream in turn; ARGS adds flags, such as -rounds 5
 	go run ./bench/peers $(ARGS)
 
-footprint: build ## measure how soon nodes serve and what idle ones take, against limits; ARGS adds flags, such as -json
+footprint: build ## check start-up time and idle CPU and memory against limits; ARGS adds flags, such as -json
 	go run ./bench/footprint $(ARGS)
 
 chaos-smoke: ## run a few chaos scenarios, shortened
 	go test -tags integration -timeout 30m ./chaos/...
 
-chaos: ## run all chaos scenarios at full length, with HOURS=1 again and again for so long
+chaos: ## run all chaos scenarios at full length; HOURS=N repeats them for N hours
 	go test -tags integration -v ./chaos/experiment -run TestScenarios -all -full -seed $(CHAOS_SEED) -for $(or $(HOURS),0)h -timeout 0
 
-chaos-planted: ## prove that chaos runs find bugs that are planted
+chaos-planted: ## check that chaos scenarios catch planted bugs
 	go test -tags integration -v ./chaos/planted -run TestScenariosFindBugs -chaos -timeout 1h
 
-stability: ## run the stability suite against a cluster of three
+stability: ## run the stability suite against a three-node cluster
 	go test -tags integration -v ./chaos/stability -full -timeout 1h
 
-neighbours: ## ten minutes of clients that waste what a node has, beside some that behave
+neighbours: ## run wasteful clients alongside well-behaved ones for ten minutes
 	go test -tags integration -v ./chaos/neighbours -for 10m -wait 2s -timeout 1h
 
-soak: ## load, churn and faults for HOURS (24), a line of figures every SOAK_REPORT minutes; started again it goes on
+soak: ## run or resume a soak test of HOURS hours (24), reporting every SOAK_REPORT minutes
 	go run ./chaos/soak -for $(or $(HOURS),24)h -report $(SOAK_REPORT)m $(ARGS)
 
-clients: ## run real Kafka clients against a broker and against three, one of which is killed
+clients: ## run real Kafka clients against one node, three nodes with one killed, and a secured cluster
 	.ci/clients/run
 	.ci/clients/run --nodes 3
 	.ci/clients/secured/run
 
-ci: ## what CI runs
+ci: ## run all CI steps
 	.ci/run
 
 clean: ## remove build output

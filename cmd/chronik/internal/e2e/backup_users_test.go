@@ -50,11 +50,22 @@ func TestBackupBringsUsersAndRules(t *testing.T) {
 	require.Contains(t, partly.err, "without rules: ")
 	require.Zero(t, into[engine.Summary](t, partly).Users)
 
+	require.NotContains(t, partly.err, "lacks DESCRIBE on topic:")
+
 	copied := into[engine.Summary](t, admin("backup", backupDir, "--json").ok(t))
 	require.Equal(t, []int{1, 3, 4}, []int{copied.Topics, copied.Users, copied.ACLs})
 	info, err := os.Stat(filepath.Join(backupDir, copied.Name, "copy.json"))
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o600), info.Mode().Perm())
+
+	// A backup warns if the user cannot see all topics: without a wildcard ACL, or because of a denial.
+	admin("acl", "add", "bob", "read,describe-configs", "topic:orders").ok(t)
+	require.Contains(t, as("bob", "secret", "backup", t.TempDir(), "--sasl-mechanism", "SCRAM-SHA-256").ok(t).err, "lacks DESCRIBE on topic:*,")
+	require.NotContains(t, as("bob", "secret", "backup", t.TempDir(), "--sasl-mechanism", "SCRAM-SHA-256", "--topic", "orders").ok(t).err, "warning")
+	admin("acl", "add", "alice", "describe", "cluster").ok(t)
+	admin("acl", "add", "alice", "all", "topic:payroll*", "--deny").ok(t)
+	require.Contains(t, as("alice", "geheim", "backup", t.TempDir()).ok(t).err, "lacks DESCRIBE on topic:payroll,")
+	require.NotContains(t, admin("backup", t.TempDir()).ok(t).err, "warning")
 
 	admin, as = start(mine)
 	admin("user", "create", "alice", "--password-file", writeText(t, "new")).ok(t)

@@ -100,6 +100,9 @@ func (c *copier) run(ctx context.Context) (err error) {
 		if err := c.copyAccess(ctx); err != nil {
 			return err
 		}
+		if err := c.warnOfHiddenTopics(ctx); err != nil {
+			return err
+		}
 	}
 	if c.name, err = c.store.Begin(c.manifest.Began); err != nil {
 		return err
@@ -268,7 +271,7 @@ func (c *copier) findTopics(ctx context.Context) error {
 		return err
 	}
 	if len(topics) == 0 {
-		return errors.New("there is no topic to copy")
+		return errors.New("there is no topic to back up, or none that the user may describe")
 	}
 	before := make(map[cli.PartitionKey]*job, len(c.jobs))
 	for _, j := range c.jobs {

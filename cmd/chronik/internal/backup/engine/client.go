@@ -43,18 +43,18 @@ func newCluster(c *kgo.Client, out io.Writer) *cluster {
 }
 
 // request sends the leader of a partition a request, which is made for the topic's id.
-func (p *cluster) request(ctx context.Context, topic string, partition int32, build func(id [16]byte) kmsg.Request) (kmsg.Response, error) {
-	p.mu.Lock()
-	t, ok := p.topics[topic]
-	p.mu.Unlock()
+func (c *cluster) request(ctx context.Context, topic string, partition int32, build func(id [16]byte) kmsg.Request) (kmsg.Response, error) {
+	c.mu.Lock()
+	t, ok := c.topics[topic]
+	c.mu.Unlock()
 	if !ok {
 		var err error
-		if t, err = cli.TopicDetail(ctx, p.admin, topic); err != nil {
+		if t, err = cli.TopicDetail(ctx, c.admin, topic); err != nil {
 			return nil, err
 		}
-		p.mu.Lock()
-		p.topics[topic] = t
-		p.mu.Unlock()
+		c.mu.Lock()
+		c.topics[topic] = t
+		c.mu.Unlock()
 	}
 	d, ok := t.Partitions[partition]
 	if !ok {
@@ -63,7 +63,7 @@ func (p *cluster) request(ctx context.Context, topic string, partition int32, bu
 	if d.Err != nil {
 		return nil, d.Err
 	}
-	return p.client.Broker(int(d.Leader)).Request(ctx, build(t.ID))
+	return c.client.Broker(int(d.Leader)).Request(ctx, build(t.ID))
 }
 
 // finalError marks an error that [retry] does not retry.
@@ -91,13 +91,13 @@ func retry(ctx context.Context, try func() error) error {
 }
 
 // retry is [retry] for a request to the leader of a partition, which it looks up after each failure.
-func (p *cluster) retry(ctx context.Context, topic string, partition int32, try func(context.Context) error) error {
+func (c *cluster) retry(ctx context.Context, topic string, partition int32, try func(context.Context) error) error {
 	err := retry(ctx, func() error {
 		err := try(ctx)
 		if err != nil {
-			p.mu.Lock()
-			delete(p.topics, topic)
-			p.mu.Unlock()
+			c.mu.Lock()
+			delete(c.topics, topic)
+			c.mu.Unlock()
 		}
 		return err
 	})
@@ -112,17 +112,17 @@ func partitionError(key cli.PartitionKey, err error) error {
 }
 
 // metadata returns the current metadata of topics, or of all topics. It bypasses the client's cache.
-func (p *cluster) metadata(ctx context.Context, topics ...string) (*kmsg.MetadataResponse, error) {
+func (c *cluster) metadata(ctx context.Context, topics ...string) (*kmsg.MetadataResponse, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(topics))) {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	return req.RequestWith(ctx, p.client)
+	return req.RequestWith(ctx, c.client)
 }
 
 // isDeleted reports whether the cluster confirms that it has no topic with a name and an ID.
-func (p *cluster) isDeleted(ctx context.Context, name, id string) bool {
-	meta, err := p.metadata(ctx, name)
+func (c *cluster) isDeleted(ctx context.Context, name, id string) bool {
+	meta, err := c.metadata(ctx, name)
 	if err != nil || len(meta.Topics) != 1 {
 		return false
 	}
@@ -132,11 +132,11 @@ func (p *cluster) isDeleted(ctx context.Context, name, id string) bool {
 
 // fetcher returns a function that fetches from the leader of a partition. With an id it reads only
 // the topic of that ID.
-func (p *cluster) fetcher(key cli.PartitionKey, id string, compacted bool) fetchFunc {
+func (c *cluster) fetcher(key cli.PartitionKey, id string, compacted bool) fetchFunc {
 	return func(ctx context.Context, offset int64, maxBytes int32, isolation int8) (got kmsg.FetchResponseTopicPartition, err error) {
-		err = p.retry(ctx, key.Topic, key.Partition, func(ctx context.Context) error {
+		err = c.retry(ctx, key.Topic, key.Partition, func(ctx context.Context) error {
 			replaced := false
-			resp, err := p.request(ctx, key.Topic, key.Partition, func(current [16]byte) kmsg.Request {
+			resp, err := c.request(ctx, key.Topic, key.Partition, func(current [16]byte) kmsg.Request {
 				replaced = id != "" && cli.TopicID(current) != id
 				return fetchRequest(key, current, offset, maxBytes, isolation)
 			})
@@ -144,10 +144,10 @@ func (p *cluster) fetcher(key cli.PartitionKey, id string, compacted bool) fetch
 				got, err = fetchedPartition(resp.(*kmsg.FetchResponse))
 			}
 			switch {
-			case replaced || err != nil && id != "" && p.isDeleted(ctx, key.Topic, id):
+			case replaced || err != nil && id != "" && c.isDeleted(ctx, key.Topic, id):
 				return &restartError{fmt.Errorf("topic %q was deleted during the backup", key.Topic)}
 			case errors.Is(err, kerr.OffsetOutOfRange):
-				starts, lerr := p.listOffsets(ctx, []cli.PartitionKey{key}, earliestOffset, fetchUncommitted)
+				starts, lerr := c.listOffsets(ctx, []cli.PartitionKey{key}, earliestOffset, fetchUncommitted)
 				if got.LogStartOffset = starts[key]; lerr != nil || got.LogStartOffset > offset {
 					return lerr
 				}

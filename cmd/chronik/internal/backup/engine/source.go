@@ -22,9 +22,9 @@ const (
 )
 
 // serves reports whether the cluster has an API. The first release lacks some that a backup uses.
-func (p *cluster) serves(ctx context.Context, key kmsg.Key) (served bool, err error) {
+func (c *cluster) serves(ctx context.Context, key kmsg.Key) (served bool, err error) {
 	err = retry(ctx, func() error {
-		versions, err := cli.APIVersions(ctx, p.client)
+		versions, err := cli.APIVersions(ctx, c.client)
 		served = err == nil && slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key.Int16() })
 		return err
 	})
@@ -32,7 +32,7 @@ func (p *cluster) serves(ctx context.Context, key kmsg.Key) (served bool, err er
 }
 
 // listOffsets returns an offset of each partition with one request per leader.
-func (p *cluster) listOffsets(ctx context.Context, keys []cli.PartitionKey, timestamp int64, isolation int8) (offsetMap, error) {
+func (c *cluster) listOffsets(ctx context.Context, keys []cli.PartitionKey, timestamp int64, isolation int8) (offsetMap, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.IsolationLevel = isolation
 	for _, key := range keys {
@@ -43,7 +43,7 @@ func (p *cluster) listOffsets(ctx context.Context, keys []cli.PartitionKey, time
 		rp.Partition, rp.Timestamp = key.Partition, timestamp
 		t.Partitions = append(t.Partitions, rp)
 	}
-	resp, err := req.RequestWith(ctx, p.client)
+	resp, err := req.RequestWith(ctx, c.client)
 	if err != nil {
 		return nil, err
 	}

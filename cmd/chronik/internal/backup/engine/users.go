@@ -21,10 +21,10 @@ import (
 
 // skipIfUnavailable tells people why something is not copied or restored, and returns err if that is no
 // reason to go on.
-func (p *cluster) skipIfUnavailable(what string, err error) error {
+func (c *cluster) skipIfUnavailable(what string, err error) error {
 	for _, e := range []error{kerr.ClusterAuthorizationFailed, kerr.SecurityDisabled, kerr.UnsupportedVersion, kerr.UnacceptableCredential, errNoKeys, cli.ErrNoACLs} {
 		if errors.Is(err, e) {
-			text.Fprintf(p.out, "without %s: %s\n", what, cli.ErrorLine(err))
+			text.Fprintf(c.out, "without %s: %s\n", what, cli.ErrorLine(err))
 			return nil
 		}
 	}
@@ -34,10 +34,10 @@ func (p *cluster) skipIfUnavailable(what string, err error) error {
 var errNoKeys = errors.New("this cluster does not tell what it keeps of passwords")
 
 // users returns all users with their keys, nil if there are none.
-func (p *cluster) users(ctx context.Context) (all []archive.User, err error) {
+func (c *cluster) users(ctx context.Context) (all []archive.User, err error) {
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
 	req.UnknownTags.Set(scram.KeysTag, []byte{1})
-	resp, err := cli.RetryDial(ctx, func() (*kmsg.DescribeUserSCRAMCredentialsResponse, error) { return req.RequestWith(ctx, p.client) })
+	resp, err := cli.RetryDial(ctx, func() (*kmsg.DescribeUserSCRAMCredentialsResponse, error) { return req.RequestWith(ctx, c.client) })
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
@@ -49,9 +49,9 @@ func (p *cluster) users(ctx context.Context) (all []archive.User, err error) {
 		return nil, cli.KafkaError(err, said)
 	}
 	for _, u := range resp.Results {
-		for _, c := range u.CredentialInfos {
-			user := archive.User{Name: u.User, Mechanism: c.Mechanism, Iterations: c.Iterations}
-			c.UnknownTags.Each(func(tag uint32, value []byte) {
+		for _, info := range u.CredentialInfos {
+			user := archive.User{Name: u.User, Mechanism: info.Mechanism, Iterations: info.Iterations}
+			info.UnknownTags.Each(func(tag uint32, value []byte) {
 				if tag == scram.KeysTag {
 					user.Keys = value
 				}
@@ -66,10 +66,10 @@ func (p *cluster) users(ctx context.Context) (all []archive.User, err error) {
 }
 
 // acls returns all ACLs, nil if there are none.
-func (p *cluster) acls(ctx context.Context) (all []archive.ACL, err error) {
+func (c *cluster) acls(ctx context.Context) (all []archive.ACL, err error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourcePatternType, req.Operation, req.PermissionType = 1, 1, 1, 1 // any
-	acls, err := cli.DescribeACLs(ctx, p.client, req)
+	acls, err := cli.DescribeACLs(ctx, c.client, req)
 	for _, a := range acls {
 		all = append(all, archive.ACL{
 			Type: int8(a.Type), Pattern: int8(a.Pattern), Name: a.Name, Principal: a.Principal, Host: a.Host, //nolint:gosec // they come from a byte

@@ -18,7 +18,7 @@ import (
 )
 
 // exactFlags are the string flags that are not normalized.
-var exactFlags = []string{"key-separator", "format", "group", "fault-command", "heal-command"}
+var exactFlags = []string{"key", "key-separator", "format", "group", "fault-command", "heal-command"}
 
 // normalized is a flag value that accepts common spellings, such as units and quotes, and converts
 // them to the form that the flag's own type parses.

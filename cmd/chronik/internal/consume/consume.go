@@ -64,7 +64,7 @@ key_encoding or value_encoding that says "base64".
   chronik consume orders --from-time 2026-01-31T08:00:00Z --until-time 2026-01-31T09:00:00Z
   chronik consume 'orders.*' payments --format '%t %v\n'
   chronik consume orders --group billing`,
-		Args: someArgs("topic name"),
+		Args: topicArgs,
 		RunE: func(cmd *cobra.Command, a []string) error {
 			f.HasOffset, f.hasUntilOffset = cmd.Flags().Changed("offset"), cmd.Flags().Changed("until-offset")
 			return f.run(cmd, a)
@@ -73,7 +73,7 @@ key_encoding or value_encoding that says "base64".
 	f.Add(cmd, "print one JSON object per record")
 	fl := cmd.Flags()
 	fl.BoolVarP(&f.FromBeginning, "from-beginning", "B", false, "start at the first record")
-	fl.Int64VarP(&f.Offset, "offset", "o", 0, "start at this offset; -N starts N records before the end")
+	fl.StringVarP(&f.Offset, "offset", "o", "", "start at this `offset`; -N is N records before the end, and beginning and end also work")
 	fl.StringVarP(&f.FromTime, "from-time", "t", "", "start at a time: RFC 3339, or a duration ago such as 10m")
 	fl.Int32SliceVarP(&f.partitions, "partition", "p", nil, "read only these partitions")
 	fl.BoolVarP(&f.untilEnd, "until-end", "e", false, "stop at the end that the topic has now; start at the beginning unless told otherwise")
@@ -142,13 +142,13 @@ func (f *consumeFlags) run(cmd *cobra.Command, topics []string) error {
 	if err != nil {
 		return err
 	}
-	if start.Kind == position.AtEnd && f.bounded() {
+	if start.Kind == position.AtEnd && !f.HasOffset && f.bounded() {
 		start.Kind = position.AtBeginning
 	}
 	if f.end, err = f.endAt(now); err != nil {
 		return err
 	}
-	sink, err := f.newSink(cmd.OutOrStdout())
+	sink, err := f.newSink(cmd.OutOrStdout(), cmd.ErrOrStderr())
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/json"
 	"io"
+	"regexp"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,9 +22,12 @@ type sink struct {
 	escape bool // on a terminal, which is not to obey records
 }
 
-func (f *consumeFlags) newSink(out io.Writer) (*sink, error) {
+// formatName matches a --format that looks like the name of a format instead of a layout.
+var formatName = regexp.MustCompile(`^[A-Za-z][A-Za-z-]{2,}$`)
+
+func (f *consumeFlags) newSink(out, warnings io.Writer) (*sink, error) {
 	s := &sink{out: bufio.NewWriterSize(out, 64<<10)}
-	if f.JSON {
+	if f.JSON || strings.EqualFold(f.format, "json") {
 		s.enc = cli.NewEncoder(s.out)
 		return s, nil
 	}
@@ -31,7 +35,10 @@ func (f *consumeFlags) newSink(out io.Writer) (*sink, error) {
 	s.escape = cli.OnTerminal(out) && !strings.Contains(f.format, `\x`)
 	var err error
 	if s.layout, err = kgo.NewRecordFormatter(f.format); err != nil {
-		return nil, cli.Usagef("--format %q: %w", f.format, err)
+		return nil, cli.Usagef("--format %q: %w; use %%v for the value, %%k for the key, and see --help for the rest", f.format, err)
+	}
+	if formatName.MatchString(f.format) {
+		text.Fprintf(warnings, "warning: --format %q has no placeholder, so that word is printed for each record; use %%v for the value, or --json\n", f.format)
 	}
 	return s, nil
 }

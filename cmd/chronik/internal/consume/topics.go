@@ -28,14 +28,15 @@ const topicPollInterval = 500 * time.Millisecond
 // topicChoice is what is to be read: topics by name, and patterns with * and ?.
 type topicChoice struct{ names, patterns []string }
 
-// someArgs asks for one or more arguments, which what names in an error.
-func someArgs(what string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, a []string) error {
-		if len(a) == 0 || slices.Contains(a, "") {
-			return cli.WithHint(cmd, fmt.Errorf("%s is missing", what))
-		}
-		return nil
+// topicArgs requires at least one topic.
+func topicArgs(cmd *cobra.Command, a []string) error {
+	switch {
+	case len(a) == 0 && cmd.Flags().Changed("from-time"): // In kcat, -t is the topic.
+		return cli.WithHint(cmd, errors.New("topic name is missing: give it as an argument, because -t means --from-time"))
+	case len(a) == 0 || slices.Contains(a, ""):
+		return cli.WithHint(cmd, errors.New("topic name is missing"))
 	}
+	return nil
 }
 
 // chooseTopics reads the arguments.

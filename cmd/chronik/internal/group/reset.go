@@ -48,7 +48,7 @@ group had not committed) and new.`,
 	fl.StringVar(&f.topic, "topic", "", "the topic whose offsets change (required)")
 	fl.BoolVarP(&f.FromBeginning, "from-beginning", "B", false, "go on with the first record")
 	fl.BoolVar(&f.toEnd, "to-end", false, "go on with the records that arrive from now on")
-	fl.Int64VarP(&f.Offset, "offset", "o", 0, "go on at this offset; -N is N records before the end")
+	fl.StringVarP(&f.Offset, "offset", "o", "", "reset to this `offset`; -N is N records before the end, and beginning and end also work")
 	fl.StringVarP(&f.FromTime, "from-time", "t", "", "go on at a time: RFC 3339, or a duration ago such as 10m")
 	fl.Int32SliceVarP(&f.partitions, "partition", "p", nil, "only these partitions")
 	fl.BoolVar(&f.dryRun, "dry-run", false, "commit nothing, only show the offsets")

@@ -4,6 +4,8 @@ package position
 
 import (
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -33,15 +35,18 @@ const (
 // StartFlags are the values of --from-beginning, --offset and --from-time.
 type StartFlags struct {
 	FromBeginning, HasOffset bool
-	Offset                   int64
-	FromTime                 string
+	Offset, FromTime         string
 }
+
+// TimeHelp describes the values of flags that take a time.
+const TimeHelp = `A time is 2026-01-31T08:00:00Z, '2026-01-31 08:00', a date, milliseconds since 1970,
+or a duration before now such as 10m. A time without a zone is local.`
 
 // Start returns the point that the flags name, or the end if none is set.
 func (f *StartFlags) Start(now time.Time) (Point, error) {
 	switch {
 	case f.HasOffset:
-		return Point{Kind: AtOffset, Offset: f.Offset}, nil
+		return parseOffset(f.Offset)
 	case f.FromTime != "":
 		t, err := ParseTime("--from-time", f.FromTime, now)
 		return Point{Kind: AtTime, Milli: t.UnixMilli()}, err
@@ -49,6 +54,23 @@ func (f *StartFlags) Start(now time.Time) (Point, error) {
 		return Point{Kind: AtBeginning}, nil
 	}
 	return Point{Kind: AtEnd}, nil
+}
+
+// parseOffset parses --offset: a number, or a name that kcat, rpk or Kafka's tools give to an end of
+// the log.
+func parseOffset(s string) (Point, error) {
+	switch strings.ToLower(s) {
+	case "beginning", "start", "earliest", "oldest":
+		return Point{Kind: AtBeginning}, nil
+	case "end", "latest", "newest":
+		return Point{Kind: AtEnd}, nil
+	}
+	for _, base := range []int{10, 0} { // Leading zeros do not make a number octal.
+		if n, err := strconv.ParseInt(s, base, 64); err == nil {
+			return Point{Kind: AtOffset, Offset: n}, nil
+		}
+	}
+	return Point{}, cli.Usagef("--offset %q is not a whole number, beginning or end; use --from-time for a time", s)
 }
 
 // stop returns the offset to stop at in a partition whose log holds [low, high). It may be one
@@ -67,16 +89,14 @@ func (p Point) stop(low, high, byTime int64) int64 {
 
 // ParseTime reads a flag's time, or a duration before now.
 func ParseTime(flag, s string, now time.Time) (time.Time, error) {
-	if t, err := time.Parse(time.RFC3339, s); err == nil {
-		return t, nil
-	}
-	if t, err := time.ParseInLocation(time.DateOnly, s, time.Local); err == nil {
-		return t, nil
-	}
 	if d, err := text.Duration(s); err == nil && d >= 0 {
 		return now.Add(-d), nil
 	}
-	return time.Time{}, cli.Usagef("%s %q is neither a time like 2026-01-31T08:00:00Z nor a duration ago like 10m or 36h", flag, s)
+	t, err := text.Time(s, now.Location())
+	if err != nil {
+		return t, cli.Usagef("%s %w; a duration before now, such as 10m or 36h, also works", flag, err)
+	}
+	return t, nil
 }
 
 // offset returns what a group begins with where it has not committed.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"unicode"
 
 	"chronik/cmd/chronik/internal/cli"
 	"chronik/protocol/text"
@@ -63,6 +64,11 @@ func cutKey(line, separator []byte) (key, value []byte, err error) {
 		return nil, nil, fmt.Errorf("no key separator %q in it", separator)
 	}
 	return key, value, nil
+}
+
+// looksLikeKey reports whether a separator has a letter or digit. In kcat and rpk, -k is the key.
+func looksLikeKey(separator []byte) bool {
+	return bytes.ContainsFunc(separator, func(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) })
 }
 
 // unescape reads the escapes of a Go string, such as \t and \x00, in a flag.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/cmd/chronik/internal/cli"
+	"chronik/protocol/text"
 )
 
 // recordForm shows what a line of JSON looks like.
@@ -204,11 +205,18 @@ func timeOf(raw json.RawMessage) (time.Time, error) {
 	milli, err := strconv.ParseInt(string(raw), 10, 64)
 	if json.Unmarshal(raw, &s) == nil {
 		var t time.Time
-		t, err = time.Parse(time.RFC3339, s)
+		t, err = text.Time(s, time.Local)
 		milli = t.UnixMilli()
 	}
 	if err != nil || milli < 0 || milli > cli.LastMilli {
 		return time.Time{}, fmt.Errorf("timestamp %s is neither a time like \"2026-01-31T08:00:00.000Z\" nor milliseconds since 1970, up to the year 2262", raw)
 	}
 	return time.UnixMilli(milli), nil
+}
+
+// looksLikeSeconds reports whether a timestamp, which lies in early 1970 as milliseconds, would lie
+// between 2001 and 2286 as seconds.
+func looksLikeSeconds(t time.Time) bool {
+	n := t.UnixMilli()
+	return n >= 1e9 && n < 1e10
 }

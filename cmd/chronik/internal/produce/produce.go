@@ -2,6 +2,7 @@
 package produce
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -31,6 +32,8 @@ type produceFlags struct {
 	input             string
 	idempotent        bool
 	keySeparator      string
+	key               string
+	hasKey            bool
 	partition         int32
 	headers           []string
 	recordBytes       int
@@ -85,6 +88,7 @@ aborted (records).`,
 	fl.BoolVar(&f.idempotent, "idempotent", true, "let the broker drop duplicates of retries; only with --acks all")
 	fl.StringVarP(&f.input, "input", "i", inputLines, "what a line of stdin is: lines (a value) or json (a record)")
 	fl.StringVarP(&f.keySeparator, "key-separator", "k", "", `what separates key and value, such as '\t' (default: lines have no key)`)
+	fl.StringVar(&f.key, "key", "", "key of every record")
 	fl.Int32VarP(&f.partition, "partition", "p", -1, "partition to write to (default: by key, or spread)")
 	fl.StringArrayVarP(&f.headers, "header", "H", nil, "header KEY=VALUE of every record, may be repeated")
 	fl.IntVar(&f.recordBytes, "max-record-bytes", 1_000_000, "longest line that is accepted")
@@ -112,6 +116,8 @@ func (f *produceFlags) options(cmd *cobra.Command, topic string) ([]kgo.Opt, err
 	switch {
 	case f.input != inputLines && f.input != inputJSON:
 		return nil, cli.Usagef("--input %q is not one of %s, %s", f.input, inputLines, inputJSON)
+	case f.hasKey && (f.keySeparator != "" || f.input == inputJSON):
+		return nil, cli.Usagef("--key cannot be used with --key-separator or --input json, which take the key from each line")
 	case f.input == inputJSON && f.keySeparator != "":
 		return nil, cli.Usagef("--key-separator is for lines, with --input json each record names its key")
 	}
@@ -213,6 +219,7 @@ func parseCodec(name string) (kgo.CompressionCodec, error) {
 }
 
 func (f *produceFlags) run(cmd *cobra.Command, topic string) error {
+	f.hasKey = cmd.Flags().Changed("key")
 	opts, err := f.options(cmd, topic)
 	if err != nil {
 		return err
@@ -220,6 +227,9 @@ func (f *produceFlags) run(cmd *cobra.Command, topic string) error {
 	separator, err := unescape(f.keySeparator)
 	if err != nil {
 		return err
+	}
+	if looksLikeKey(separator) {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: -k is --key-separator, but %q looks like a key; use --key to set the key of every record\n", separator)
 	}
 	headers, err := cli.ParsePairs("--header", f.headers)
 	if err != nil {
@@ -242,21 +252,10 @@ func (f *produceFlags) run(cmd *cobra.Command, topic string) error {
 	if f.input == inputJSON {
 		p.deliveryTimeout = f.deliveryTimeout
 	}
-	in := newLineReader(cmd.InOrStdin(), f.lineBytes())
 	ctx, stop := cli.UntilSignal(cmd.Context())
 	defer stop()
 	begin := time.Now()
-	inputErr := p.pump(ctx, func() (*kgo.Record, int64, error) {
-		line, err := in.next()
-		for err == nil && len(line) == 0 && (len(separator) > 0 || f.input == inputJSON) {
-			line, err = in.next() // neither key nor value: a blank line, as many files end with
-		}
-		if err != nil {
-			return nil, 0, err
-		}
-		r, err := f.record(line, in.line, separator, headers)
-		return r, in.line, err
-	})
+	inputErr := p.pump(ctx, f.records(cmd, separator, headers))
 	sum := p.summary(time.Since(begin))
 	if f.JSON {
 		err = cli.PrintJSON(cmd.OutOrStdout(), sum)
@@ -270,6 +269,30 @@ func (f *produceFlags) run(cmd *cobra.Command, topic string) error {
 	return err
 }
 
+// records returns a function that reads the next record from stdin, with its line number.
+func (f *produceFlags) records(cmd *cobra.Command, separator []byte, headers []cli.Pair) func() (*kgo.Record, int64, error) {
+	in, warned := newLineReader(cmd.InOrStdin(), f.lineBytes()), false
+	isBlank := func(line []byte) bool {
+		return f.input == inputJSON && len(bytes.TrimSpace(line)) == 0 || len(separator) > 0 && len(line) == 0
+	}
+	return func() (*kgo.Record, int64, error) {
+		line, err := in.next()
+		for err == nil && isBlank(line) {
+			line, err = in.next()
+		}
+		if err != nil {
+			return nil, 0, err
+		}
+		r, err := f.record(line, in.line, separator, headers)
+		if err == nil && !warned && looksLikeSeconds(r.Timestamp) {
+			warned = true
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: line %d: timestamp %d looks like seconds, but is written as milliseconds (%s), "+
+				"so retention may delete the record soon; multiply seconds by 1000\n", in.line, r.Timestamp.UnixMilli(), r.Timestamp.UTC().Format(time.DateOnly))
+		}
+		return r, in.line, err
+	}
+}
+
 // record makes a record of a line. line is its own copy.
 func (f *produceFlags) record(line []byte, number int64, separator []byte, headers []cli.Pair) (*kgo.Record, error) {
 	r, err := &kgo.Record{Value: line, Partition: -1}, error(nil)
@@ -278,6 +301,8 @@ func (f *produceFlags) record(line []byte, number int64, separator []byte, heade
 		if r, err = recordOf(line); err == nil && sizeOf(r) > f.recordBytes {
 			return nil, fmt.Errorf("line %d is a record with more than %d bytes (see --max-record-bytes)", number, f.recordBytes)
 		}
+	case f.hasKey:
+		r.Key = []byte(f.key)
 	case len(separator) > 0:
 		r.Key, r.Value, err = cutKey(line, separator)
 	}

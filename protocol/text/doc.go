@@ -1,7 +1,5 @@
-// Package text is between people and the program: it reads values as they are typed and
-// files as they are saved, and shows text that came from others.
+// Package text parses values and files that users write, and escapes untrusted text for display.
 //
-// Each kind of value has one reader here, for flags, variables, configuration files and
-// scenarios alike. A value without a plain meaning is an error that quotes it and names the
-// form that is expected.
+// Each kind of value has one parser, which flags, environment variables, configuration files and
+// scenarios share. An ambiguous value is an error that quotes it and shows the expected form.
 package text

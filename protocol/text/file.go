@@ -10,18 +10,18 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
-// byteOrderMark begins a file in UTF-8 that some editors save.
+// byteOrderMark is the UTF-8 byte order mark, which some editors write.
 var byteOrderMark = []byte("\ufeff")
 
-// NewReader returns what r reads as UTF-8, if a byte-order mark says that it is UTF-16, as
-// PowerShell writes it. A mark is not a part of the text. Anything else stays as it is.
+// NewReader returns a reader that strips a leading byte order mark, and converts the input to UTF-8
+// if the mark indicates UTF-16, as PowerShell writes it. Other input is unchanged.
 func NewReader(r io.Reader) io.Reader {
 	return &reader{in: bufio.NewReaderSize(r, 64<<10)}
 }
 
 type reader struct {
 	in  *bufio.Reader
-	out io.Reader // nil until the beginning was seen
+	out io.Reader // nil until the first Read
 }
 
 // Read implements io.Reader.
@@ -32,12 +32,13 @@ func (r *reader) Read(p []byte) (int, error) {
 	return r.out.Read(p)
 }
 
-// begin looks at no more than it must: a person who types expects an answer to each line.
+// begin detects the encoding. It peeks at as few bytes as possible, so that interactive input does
+// not block.
 func (r *reader) begin() io.Reader {
 	first, err := r.in.Peek(1)
 	switch {
 	case err != nil:
-		return r.in // which returns the error
+		return r.in // It returns the error again.
 	case first[0] == byteOrderMark[0]:
 		if mark, err := r.in.Peek(len(byteOrderMark)); err == nil && bytes.Equal(mark, byteOrderMark) {
 			r.in.Discard(len(byteOrderMark)) //nolint:errcheck // it was peeked at
@@ -50,8 +51,8 @@ func (r *reader) begin() io.Reader {
 	return r.in
 }
 
-// Decode returns a text file's content as UTF-8 with line feeds, however it was saved. No-break
-// spaces, which come with text copied from web pages, become spaces.
+// Decode converts a text file to UTF-8 with
+// line endings. No-break spaces, which text copied from web pages contains, become spaces.
 func Decode(raw []byte) ([]byte, error) {
 	out, err := DecodeVerbatim(raw)
 	return bytes.ReplaceAll(out, []byte("\u00a0"), []byte(" ")), err

@@ -6,12 +6,10 @@ import (
 	"strings"
 )
 
-// Markup is a page in the making. A template package would keep the linker from leaving out what
-// the program does not use.
+// Markup builds an HTML page. A template package would disable the linker's dead code elimination.
 type Markup struct{ strings.Builder }
 
-// Add writes a format of ours. Strings among the arguments may come from others: they are shown,
-// never obeyed.
+// Add appends formatted HTML. The format must be trusted; string arguments are escaped.
 func (m *Markup) Add(format string, args ...any) {
 	for i, a := range args {
 		if s, ok := a.(string); ok {

@@ -2,7 +2,7 @@ package text
 
 import "strings"
 
-// Nearest returns the name that somebody may have meant by another one, empty if none is near.
+// Nearest returns the element of names that name is most likely a typo of, or "" if none is close.
 func Nearest(name string, names []string) string {
 	nearest, least := "", 2+len(name)/5
 	for _, n := range names {
@@ -17,8 +17,7 @@ func Nearest(name string, names []string) string {
 	return nearest
 }
 
-// distance returns how many characters must be put in, left out or replaced to make b of a
-// (Levenshtein 1966).
+// distance returns the Levenshtein distance between a and b.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {

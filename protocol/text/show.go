@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// Show returns text that came from others for a terminal or a log: characters that a terminal
-// would obey, or that change the order or place of what stands around them, are escaped.
+// Show escapes untrusted text for a terminal or a log: control characters, and characters that
+// reorder or move the surrounding text.
 func Show(s string) string {
 	if strings.IndexFunc(s, isHidden) < 0 {
 		return s
@@ -31,7 +31,7 @@ func Show(s string) string {
 	return b.String()
 }
 
-// ShowLines is Show for text of several lines, whose line feeds and tabs stay.
+// ShowLines is like [Show] but keeps line feeds and tabs.
 func ShowLines(s string) string {
 	if strings.IndexFunc(s, isHidden) < 0 {
 		return s
@@ -52,13 +52,12 @@ func ShowLines(s string) string {
 	return b.String()
 }
 
-// Fprintf is fmt.Fprintf for a terminal: text among the arguments may come from others, and is
-// shown by Show.
+// Fprintf is like fmt.Fprintf but escapes text arguments with [Show].
 func Fprintf(w io.Writer, format string, args ...any) (int, error) {
 	return fmt.Fprintf(w, format, Shown(args)...)
 }
 
-// Shown returns values with their text as Show shows it.
+// Shown returns values with their text escaped by [Show].
 func Shown(values []any) []any {
 	shown := make([]any, len(values))
 	for i, v := range values {
@@ -69,7 +68,7 @@ func Shown(values []any) []any {
 			shown[i] = Show(v.Error())
 		case fmt.Stringer:
 			shown[i] = v
-			if reflect.TypeOf(v).Kind() >= reflect.Array { // a time of a few bytes says no more than that
+			if reflect.TypeOf(v).Kind() >= reflect.Array { // Numeric types such as time.Duration are safe.
 				shown[i] = Show(v.String())
 			}
 		default:
@@ -82,5 +81,5 @@ func Shown(values []any) []any {
 	return shown
 }
 
-// isHidden tells if r is no visible character, or may stand for a byte that is none.
+// isHidden reports whether r is unprintable or may stand for an invalid byte.
 func isHidden(r rune) bool { return !unicode.IsPrint(r) || r == utf8.RuneError }

@@ -15,8 +15,7 @@ import (
 // quotes are pairs that shells and editors leave around a value.
 var quotes = []struct{ left, right string }{{`"`, `"`}, {"'", "'"}, {"“", "”"}, {"‘", "’"}}
 
-// Word reads text in one line: a name, or what another reader takes apart. Blanks, a carriage
-// return and quotes around it are not meant.
+// Word parses a single-line value. It strips surrounding white space and quotes.
 func Word(s string) (string, error) {
 	word := strings.TrimFunc(s, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' })
 	for _, q := range quotes {
@@ -36,11 +35,11 @@ func Word(s string) (string, error) {
 	return word, nil
 }
 
-// List reads values that commas, semicolons or blanks separate. Empty ones do not count.
+// List parses values separated by commas, semicolons or white space. It drops empty values.
 func List(s string) ([]string, error) {
 	word, err := Word(s)
 	if err != nil || strings.ContainsAny(word, `"'`) {
-		word = s // quotes are around each value, or there is a line for each
+		word = s // Each value is quoted, or has its own line.
 	}
 	var list []string
 	for item := range strings.FieldsFuncSeq(word, func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) }) {
@@ -54,7 +53,7 @@ func List(s string) ([]string, error) {
 	return list, nil
 }
 
-// Bool reads true or false, yes or no, on or off, 1 or 0.
+// Bool parses true or false, yes or no, on or off, 1 or 0.
 func Bool(s string) (bool, error) {
 	word, err := Word(s)
 	if err != nil {
@@ -72,7 +71,7 @@ func Bool(s string) (bool, error) {
 // quantity is a number with a unit, as at the beginning of 1.5 GiB or 2h30m.
 var quantity = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?)\s*([\pL]*)\s*`)
 
-// scaled returns number times unit; ok is false if that is too much.
+// scaled returns number times unit; ok is false on overflow.
 func scaled(number string, unit int64) (n int64, ok bool) {
 	if whole, err := strconv.ParseInt(number, 10, 64); err == nil {
 		return whole * unit, whole <= math.MaxInt64/unit
@@ -82,8 +81,8 @@ func scaled(number string, unit int64) (n int64, ok bool) {
 	return int64(f), err == nil && f < math.MaxInt64
 }
 
-// Size reads a number of bytes, such as 512, 64KiB or 2GB. Units count in steps of 1024,
-// however they are spelled, as memory is sold.
+// Size parses a number of bytes, such as 512, 64KiB or 2GB. All units are powers of 1024, however
+// they are spelled.
 func Size(s string) (int64, error) {
 	wrong := fmt.Errorf("%q is not a size like 512, 64KiB, 256MiB or 2GiB", s)
 	word, err := Word(s)
@@ -118,7 +117,7 @@ func Size(s string) (int64, error) {
 	return n, nil
 }
 
-// timeUnits are those of [Duration], in lower case. Those of Go come first to it.
+// timeUnits are the units of [Duration], in lower case. Go's own syntax is tried first.
 var timeUnits = map[string]time.Duration{
 	"ns": time.Nanosecond, "us": time.Microsecond, "µs": time.Microsecond, "μs": time.Microsecond,
 	"ms": time.Millisecond, "msec": time.Millisecond, "millisecond": time.Millisecond, "milliseconds": time.Millisecond,
@@ -129,7 +128,7 @@ var timeUnits = map[string]time.Duration{
 	"w": 7 * 24 * time.Hour, "week": 7 * 24 * time.Hour, "weeks": 7 * 24 * time.Hour,
 }
 
-// Duration reads a time such as 250ms, 1h30m, 7d or 5 minutes.
+// Duration parses a duration such as 250ms, 1h30m, 7d or 5 minutes.
 func Duration(s string) (time.Duration, error) {
 	word, err := Word(s)
 	if err != nil {
@@ -149,7 +148,7 @@ func Duration(s string) (time.Duration, error) {
 	sum := time.Duration(0)
 	for rest != "" {
 		part := quantity.FindStringSubmatch(rest)
-		if part == nil || part[2] == "M" { // a month, or a minute?
+		if part == nil || part[2] == "M" { // M could mean months or minutes.
 			return 0, wrong
 		}
 		unit, ok := timeUnits[strings.ToLower(part[2])]
@@ -171,8 +170,8 @@ func Duration(s string) (time.Duration, error) {
 // bracketed is an IPv6 address with or without a port.
 var bracketed = regexp.MustCompile(`^\[[^][]+\](:[^][]*)?$`)
 
-// Address reads HOST:PORT, also as a browser or another program shows it:
-// http://HOST:PORT/. A missing port is defaultPort, if that is not empty.
+// Address parses HOST:PORT, or a URL such as http://HOST:PORT/. A missing port becomes defaultPort,
+// unless that is empty.
 func Address(s, defaultPort string) (string, error) {
 	addr, err := Word(s)
 	if err != nil {
@@ -219,7 +218,7 @@ func splitPort(addr string) (host, port string) {
 	return host, port
 }
 
-// Path reads the name of a file or directory. A ~ at its beginning is the home directory.
+// Path parses a file or directory name. A leading ~ is the home directory.
 func Path(s string) (string, error) {
 	path, err := Word(s)
 	if err != nil {
@@ -241,7 +240,7 @@ func Path(s string) (string, error) {
 	if path == s {
 		return path, nil
 	}
-	// Earlier versions took each character for a part of the name, and may have left data there.
+	// Earlier releases took the name literally and may have left data there.
 	if _, err := os.Lstat(s); err == nil {
 		return "", fmt.Errorf("%q is there under exactly this name, with its blanks, quotes or ~; if it is meant, move it to %q", s, path)
 	} else if !errors.Is(err, os.ErrNotExist) {

@@ -41,7 +41,7 @@ do not authenticate, or * for all of them.`,
 	return cmd
 }
 
-// aclFlags are those of commands that change ACLs.
+// aclFlags are the flags of commands that change ACLs.
 type aclFlags struct {
 	outputFlags
 	cli.YesFlag

@@ -22,7 +22,7 @@ import (
 type DecisionInfo struct {
 	Allowed bool   `json:"allowed"`
 	Reason  string `json:"reason"`
-	Rule    *Info  `json:"rule"` // that decides, null if there is none
+	Rule    *Info  `json:"rule"` // the deciding ACL, or null
 }
 
 func newExplain() *cobra.Command {

@@ -12,17 +12,17 @@ import (
 	"chronik/protocol/text"
 )
 
-// People write ACLs in words: "alice read,write topic:orders-*".
+// This file parses and prints the command line's ACL syntax: "alice read,write topic:orders-*".
 
-// resource is what an ACL is about.
+// resource is the resource pattern of an ACL.
 type resource struct {
 	kind    kmsg.ACLResourceType
 	pattern kmsg.ACLResourcePatternType
 	name    string
 }
 
-// parseResource reads TYPE:NAME. An asterisk behind a name stands for all that begins with it,
-// and alone for everything.
+// parseResource parses TYPE:NAME. A trailing asterisk makes the name a prefix; alone it matches all
+// names.
 func parseResource(s string) (r resource, err error) {
 	word, name, named := strings.Cut(s, ":")
 	if at := slices.Index(authz.TypeWords[:], strings.ToLower(word)); at >= 0 {
@@ -49,7 +49,7 @@ func parseResource(s string) (r resource, err error) {
 // String returns the resource as parseResource reads it.
 func (r resource) String() string { return authz.ResourceText(r.kind, r.pattern, r.name) }
 
-// principalOf returns the principal of a user's name, which may be one already.
+// principalOf adds the User: prefix to a name that lacks it.
 func principalOf(user string) string {
 	if strings.HasPrefix(user, authz.UserType) {
 		return user
@@ -57,7 +57,7 @@ func principalOf(user string) string {
 	return authz.UserType + user
 }
 
-// operationNames are the words for all operations, of all types of resources.
+// operationNames returns the names of all operations.
 func operationNames() (all []string) {
 	for op := kmsg.ACLOperationAll; op <= authz.TwoPhaseCommit; op++ {
 		all = append(all, authz.OperationText(op))
@@ -65,7 +65,7 @@ func operationNames() (all []string) {
 	return all
 }
 
-// parseOperation reads an operation, which must make sense for a type of resource.
+// parseOperation parses an operation and checks that it applies to the resource type.
 func parseOperation(s string, kind kmsg.ACLResourceType) (kmsg.ACLOperation, error) {
 	word := strings.ReplaceAll(strings.ToLower(s), "_", "-")
 	at := slices.Index(operationNames(), word)
@@ -110,7 +110,7 @@ func infosOf(acls []*authz.ACL) []Info {
 	return all
 }
 
-// String returns the ACL as a sentence's part.
+// String returns the ACL in one line.
 func (a Info) String() string {
 	s := fmt.Sprintf("%s %s %s %s", a.Permission, a.Principal, a.Operation, a.Resource)
 	if a.Host != authz.Wildcard {

@@ -9,7 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// OffsetsBefore returns what a group without members has committed.
+// OffsetsBefore returns the committed offsets of a group that is about to be changed. It fails if
+// the group has members.
 func OffsetsBefore(ctx context.Context, a *kadm.Client, group string) (kadm.OffsetResponses, error) {
 	described, err := RetryDial(ctx, func() (kadm.DescribedGroups, error) { return a.DescribeGroups(ctx, group) })
 	if err != nil {
@@ -45,7 +46,7 @@ func CommitAll(ctx context.Context, a *kadm.Client, group string, offsets kadm.O
 	return nil
 }
 
-// GroupError explains what a broker said about a group.
+// GroupError adds the group's name to a broker's error.
 func GroupError(name string, err error) error {
 	switch {
 	case errors.Is(err, kerr.GroupIDNotFound):

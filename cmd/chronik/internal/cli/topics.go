@@ -15,7 +15,7 @@ import (
 	"chronik/protocol/text"
 )
 
-// TopicDetail returns what the cluster knows of one topic.
+// TopicDetail returns the metadata of one topic.
 func TopicDetail(ctx context.Context, a *kadm.Client, name string) (kadm.TopicDetail, error) {
 	topics, err := a.ListTopics(ctx, name)
 	if err != nil {
@@ -50,10 +50,10 @@ type TopicPartitions struct {
 	Partitions []int32 `json:"partitions"`
 }
 
-// TopicID prints a topic's id as Kafka's tools do.
+// TopicID formats a topic ID as Kafka's tools do.
 func TopicID(id kadm.TopicID) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// TopicError explains what a broker said about a topic.
+// TopicError adds the topic's name to a broker's error.
 func TopicError(name string, err error, message string) error {
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
@@ -64,8 +64,8 @@ func TopicError(name string, err error, message string) error {
 	return fmt.Errorf("topic %q: %w", name, KafkaError(err, message))
 }
 
-// ParseTopicConfigs reads KEY=VALUE of the flags that set topic configurations. Kafka's keys are
-// in milliseconds and bytes: times and sizes with a unit become that.
+// ParseTopicConfigs parses the KEY=VALUE arguments of a flag that sets topic configs. It converts
+// durations and sizes with a unit to milliseconds and bytes.
 func ParseTopicConfigs(flag string, args []string) ([]Pair, error) {
 	pairs, err := ParsePairs(flag, args)
 	for i := range pairs {

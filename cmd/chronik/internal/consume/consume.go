@@ -86,7 +86,7 @@ key_encoding or value_encoding that says "base64".
 	return cmd
 }
 
-// check refuses flags that contradict each other.
+// check rejects contradictory flags.
 func (f *consumeFlags) check(cmd *cobra.Command) error {
 	starts := 0
 	for _, given := range []bool{f.FromBeginning, f.HasOffset, f.FromTime != ""} {
@@ -115,13 +115,13 @@ func (f *consumeFlags) check(cmd *cobra.Command) error {
 	return nil
 }
 
-// options returns the consumer's settings, whatever it reads.
+// options returns the client options that apply with and without a group.
 func (f *consumeFlags) options() []kgo.Opt {
 	isolation := kgo.ReadUncommitted()
 	if f.readCommitted {
 		isolation = kgo.ReadCommitted()
 	}
-	// Control records are not printed, but they count for the end.
+	// Control records are not printed, but they advance the position towards the end.
 	return []kgo.Opt{
 		kgo.FetchIsolationLevel(isolation), kgo.KeepControlRecords(), kgo.FetchMaxBytes(16 << 20),
 		// A fetch of partitions at their end must not hold up the others for long.
@@ -169,8 +169,8 @@ func (f *consumeFlags) run(cmd *cobra.Command, topics []string) error {
 	return f.quiet(r.readPartitions(ctx))
 }
 
-// quiet turns the ways to end that are nobody's mistake into success. An interrupt is one
-// unless the end of the topic was asked for: what is printed is then not all there was.
+// quiet returns nil for a closed pipe or an interrupt. An interrupt remains an error if an end was
+// requested, because the output is then incomplete.
 func (f *consumeFlags) quiet(err error) error {
 	switch {
 	case isBrokenPipe(err):
@@ -183,7 +183,7 @@ func (f *consumeFlags) quiet(err error) error {
 	return err
 }
 
-// bounded tells if there is an end to read to.
+// bounded reports whether an end was requested.
 func (f *consumeFlags) bounded() bool { return f.untilEnd || f.hasUntilOffset || f.untilTime != "" }
 
 // endAt returns where to stop.

@@ -26,23 +26,23 @@ const (
 	pollRecordsMax = 10_000
 	// leaveTimeout bounds committing and leaving a group at the end.
 	leaveTimeout = 5 * time.Second
-	// leaveWait is how long the client may take to leave a group before it is taken to
-	// wait until the group has formed.
+	// leaveWait is how long leaving a group may take before the client is assumed to be blocked in
+	// a rebalance.
 	leaveWait = time.Second
 )
 
-// reader prints records until it is told to stop.
+// reader prints records until it reaches the requested end or is cancelled.
 type reader struct {
 	flags  *consumeFlags
 	choice topicChoice
 	start  position.Point
 	sink   *sink
-	left   int64 // records still to print; 0 at the start is without end
+	left   int64 // records still to print; 0 at the start means no limit
 
 	mu        sync.Mutex
-	topics    []string // that are there
-	late      []string // of them, those that were not there at first
-	missing   int      // topics that were named and are not there yet
+	topics    []string // that exist and are being read
+	late      []string // the topics that were created after the start
+	missing   int      // number of named topics that do not exist yet
 	span      *position.Span
 	positions map[cli.PartitionKey]int64 // next offset of each partition that is read
 	committed map[cli.PartitionKey]int64 // the group's, of all partitions, as last seen
@@ -68,7 +68,7 @@ func (r *reader) readPartitions(ctx context.Context) error {
 	return causeOf(ctx, r.poll(ctx, c))
 }
 
-// causeOf returns why ctx ended, if err says that it did.
+// causeOf replaces a cancellation error with the cause of ctx's cancellation.
 func causeOf(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil && errors.Is(err, context.Canceled) {
 		return cause
@@ -76,8 +76,8 @@ func causeOf(ctx context.Context, err error) error {
 	return err
 }
 
-// readGroup reads as a member of a group. What was printed is committed; if that fails
-// it is an error however the reading ended.
+// readGroup reads as a member of a group and commits what it printed. A failed commit is always an
+// error.
 func (r *reader) readGroup(ctx context.Context, a *kadm.Client) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
@@ -87,7 +87,7 @@ func (r *reader) readGroup(ctx context.Context, a *kadm.Client) error {
 	opts := append(r.flags.options(), kgo.WithContext(clientCtx),
 		kgo.ConsumeTopics(r.topics...), kgo.ConsumerGroup(r.flags.group), kgo.ConsumeResetOffset(r.start.ResetOffset()),
 		kgo.AdjustFetchOffsetsFn(r.fromBeginning),
-		// Both are what other clients use by default, so that they can share a group.
+		// These are the defaults of other clients, so that they can share a group.
 		kgo.Balancers(kgo.RangeBalancer(), kgo.CooperativeStickyBalancer()),
 		kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll(),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, assigned map[string][]int32) {
@@ -101,7 +101,7 @@ func (r *reader) readGroup(ctx context.Context, a *kadm.Client) error {
 			}
 		}),
 		kgo.OnPartitionsRevoked(func(ctx context.Context, c *kgo.Client, revoked map[string][]int32) {
-			// A failure shows at the last commit, or the next member repeats.
+			// After a failure, the final commit reports it or the next owner repeats the records.
 			c.CommitMarkedOffsets(ctx) //nolint:errcheck // see above
 			r.revoked(revoked)
 		}),
@@ -118,15 +118,15 @@ func (r *reader) readGroup(ctx context.Context, a *kadm.Client) error {
 		err = nil
 	}
 	err = errors.Join(r.flags.quiet(err), r.leave(ctx, c, stopClient))
-	stopClient() // or closing the client would wait for a group that waits for others
+	stopClient() // Otherwise closing the client would wait for a pending rebalance.
 	return err
 }
 
 // errAtEnd ends a group member whose partitions are read to the end.
 var errAtEnd = errors.New("at the end")
 
-// leave commits what was printed and leaves the group, also after an interrupt. It may end the
-// client with stopClient.
+// leave commits what was printed and leaves the group, even after an interrupt. It may call
+// stopClient.
 func (r *reader) leave(ctx context.Context, c *kgo.Client, stopClient func()) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
 	defer cancel()
@@ -148,9 +148,9 @@ func (r *reader) leave(ctx context.Context, c *kgo.Client, stopClient func()) er
 	return nil
 }
 
-// leaveForming leaves a group that waits for another member. The client that joined would first
-// wait for it, too, for as long as that member may be silent, and if it went on it would join
-// anew when it is told that it has left.
+// leaveForming leaves a group whose rebalance is waiting for another member. It uses a new client:
+// the original one would wait until that member times out, and would rejoin when it learns that it
+// was removed.
 func (r *reader) leaveForming(ctx context.Context, id string) error {
 	if id == "" {
 		return nil
@@ -169,7 +169,7 @@ func (r *reader) leaveForming(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	if err := kerr.ErrorForCode(resp.ErrorCode); !errors.Is(err, kerr.UnknownMemberID) { // it has left
+	if err := kerr.ErrorForCode(resp.ErrorCode); !errors.Is(err, kerr.UnknownMemberID) { // An unknown member has already left.
 		return err
 	}
 	return nil
@@ -191,7 +191,7 @@ func (r *reader) assigned(ctx context.Context, a *kadm.Client, partitions map[st
 	return nil
 }
 
-// readCommits notes where the group is, in partitions of other members, too.
+// readCommits fetches the group's committed offsets, including those of other members' partitions.
 func (r *reader) readCommits(ctx context.Context, a *kadm.Client) error {
 	r.mu.Lock()
 	topics, committed, lows := r.topics, maps.Clone(r.span.Starts), maps.Clone(r.span.Lows)
@@ -201,8 +201,8 @@ func (r *reader) readCommits(ctx context.Context, a *kadm.Client) error {
 		return fmt.Errorf("reading the offsets of group %q: %w", r.flags.group, cli.KafkaError(cli.Denied(err, cli.OnGroup(cli.ToRead, r.flags.group), cli.OnTopic(cli.ToRead, topics...)), ""))
 	}
 	for p := range committed {
-		// Where the log does not reach back to the commit, the member begins anew: records
-		// that are gone would be waited for without end.
+		// Ignore an offset below the log start, or the member would wait indefinitely for deleted
+		// records.
 		if c, ok := commits.Lookup(p.Topic, p.Partition); ok && c.Err == nil && c.At >= lows[p] {
 			committed[p] = c.At
 		}
@@ -213,11 +213,11 @@ func (r *reader) readCommits(ctx context.Context, a *kadm.Client) error {
 	return nil
 }
 
-// watchInterval is the pause between two looks at the commits of other members.
+// watchInterval is the polling interval for the commits of other members.
 const watchInterval = time.Second
 
-// watchCommits ends a member without partitions when the others have committed
-// all there is. It returns when the member has partitions.
+// watchCommits stops a member without partitions once the others have committed the end offsets. It
+// returns when the member is assigned partitions.
 func (r *reader) watchCommits(ctx context.Context, a *kadm.Client, end context.CancelCauseFunc) {
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()
@@ -235,14 +235,14 @@ func (r *reader) watchCommits(ctx context.Context, a *kadm.Client, end context.C
 	}
 }
 
-// idle tells if other members of the group read all that --until-end asks for.
+// idle reports whether this member of a bounded read has no partitions.
 func (r *reader) idle() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.flags.bounded() && len(r.positions) == 0
 }
 
-// each returns partitions that are grouped by topic.
+// each iterates over partitions that are grouped by topic.
 func each(partitions map[string][]int32) iter.Seq[cli.PartitionKey] {
 	return func(yield func(cli.PartitionKey) bool) {
 		for topic, all := range partitions {
@@ -263,8 +263,8 @@ func (r *reader) revoked(partitions map[string][]int32) {
 	}
 }
 
-// atEnd tells if all that --until-end asks for was read: in the partitions of
-// this member, or, if it has none, by the others.
+// atEnd reports whether this member's partitions have reached the requested end. For a member
+// without partitions, it checks the group's committed offsets.
 func (r *reader) atEnd() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -272,14 +272,13 @@ func (r *reader) atEnd() bool {
 	if len(at) == 0 {
 		at = r.committed
 	}
-	// As long as neither is known nothing has been read by anybody.
+	// Without positions or commits, nothing has been read yet.
 	return r.flags.bounded() && r.missing == 0 && len(at) > 0 && r.span.Done(at)
 }
 
-// poll prints what is fetched until the end, an error, or the end of ctx.
+// poll prints records until the requested end, an error or cancellation.
 func (r *reader) poll(ctx context.Context, c *kgo.Client) error {
-	// A pipe that nobody reads any more is an error to handle, not a signal to
-	// die of: there may be a group to leave.
+	// Catch SIGPIPE, so that a closed pipe is an error and the consumer can still leave its group.
 	broken := make(chan os.Signal, 1)
 	signal.Notify(broken, syscall.SIGPIPE)
 	defer signal.Stop(broken)
@@ -308,7 +307,7 @@ func (r *reader) poll(ctx context.Context, c *kgo.Client) error {
 	}
 }
 
-// print prints fetched records and marks those that are out as consumed.
+// print prints fetched records and marks them for commit once they are flushed.
 func (r *reader) print(c *kgo.Client, fetches kgo.Fetches) error {
 	var printed []*kgo.Record
 	for it := fetches.RecordIter(); !it.Done(); {
@@ -343,12 +342,12 @@ func (r *reader) advance(rec *kgo.Record) {
 	}
 }
 
-// endOf returns where reading ends in a record's partition.
+// endOf returns the requested end offset of a record's partition.
 func (r *reader) endOf(rec *kgo.Record) int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.span.Ends[cli.PartitionKey{Topic: rec.Topic, Partition: rec.Partition}]
 }
 
-// isBrokenPipe tells that nobody reads the output any more.
+// isBrokenPipe reports whether the reader of the output has closed it.
 func isBrokenPipe(err error) bool { return errors.Is(err, syscall.EPIPE) }

@@ -19,7 +19,7 @@ type sink struct {
 	layout *kgo.RecordFormatter // nil for JSON
 	enc    *json.Encoder
 	buf    []byte
-	escape bool // on a terminal, which is not to obey records
+	escape bool // escape control characters, because the output is a terminal
 }
 
 // formatName matches a --format that looks like the name of a format instead of a layout.
@@ -31,7 +31,7 @@ func (f *consumeFlags) newSink(out, warnings io.Writer) (*sink, error) {
 		s.enc = cli.NewEncoder(s.out)
 		return s, nil
 	}
-	// Who writes escapes into the layout wants them.
+	// A layout with \x escapes is meant to send control characters.
 	s.escape = cli.OnTerminal(out) && !strings.Contains(f.format, `\x`)
 	var err error
 	if s.layout, err = kgo.NewRecordFormatter(f.format); err != nil {

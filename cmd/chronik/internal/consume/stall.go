@@ -13,17 +13,16 @@ import (
 )
 
 const (
-	// stallTime is how long no record may come before the end that is wanted until the
-	// partitions are asked why.
+	// stallTime is how long a bounded read waits for records before it checks the partitions.
 	stallTime = 3 * time.Second
-	// stallsMax is how often in a row they may fail to answer: a leader that has died is
-	// followed by another one meanwhile.
+	// stallsMax is the number of consecutive failed checks that ends the command. It leaves time
+	// for a leader election.
 	stallsMax = 4
 )
 
-// next returns what is fetched next. With --until-end it does not wait without end: the
-// client itself looks for brokers and leaders for ever, and says nothing. It returns no
-// records if the end was reached without them.
+// next polls for records. A bounded read fails if the cluster stays unreachable, because the client
+// alone would retry silently and indefinitely. next returns no records if the end was reached
+// without any.
 func (r *reader) next(ctx context.Context, c *kgo.Client, most int) (kgo.Fetches, error) {
 	if !r.flags.bounded() {
 		return c.PollRecords(ctx, most), nil
@@ -51,8 +50,8 @@ func (r *reader) next(ctx context.Context, c *kgo.Client, most int) (kgo.Fetches
 	}
 }
 
-// skipDeleted asks the partitions that are not at their end where their logs start now.
-// Records that were deleted before they were read are passed over.
+// skipDeleted advances unfinished partitions to their current log start offsets, past records that
+// were deleted before they were read.
 func (r *reader) skipDeleted(ctx context.Context, a *kadm.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, stallTime)
 	defer cancel()

@@ -22,10 +22,10 @@ import (
 	"chronik/protocol/text"
 )
 
-// topicPollInterval is the time between two looks for topics that are not there yet.
+// topicPollInterval is the time between two checks for topics that do not exist yet.
 const topicPollInterval = 500 * time.Millisecond
 
-// topicChoice is what is to be read: topics by name, and patterns with * and ?.
+// topicChoice selects topics by name and by patterns with * and ?.
 type topicChoice struct{ names, patterns []string }
 
 // topicArgs requires at least one topic.
@@ -39,7 +39,7 @@ func topicArgs(cmd *cobra.Command, a []string) error {
 	return nil
 }
 
-// chooseTopics reads the arguments.
+// chooseTopics parses the arguments.
 func chooseTopics(args []string) (topicChoice, error) {
 	var c topicChoice
 	for _, arg := range args {
@@ -59,7 +59,7 @@ func chooseTopics(args []string) (topicChoice, error) {
 	return c, nil
 }
 
-// String names what is waited for.
+// String describes the choice for messages.
 func (c topicChoice) String() string {
 	var all []string
 	for _, name := range c.names {
@@ -71,7 +71,7 @@ func (c topicChoice) String() string {
 	return strings.Join(all, ", ")
 }
 
-// find returns the topics that are there, and what of the choice has found none.
+// find returns the matching topics, and the names and patterns without a match.
 func (c topicChoice) find(ctx context.Context, a *kadm.Client) (found []string, missing topicChoice, err error) {
 	asked := c.names
 	if len(c.patterns) > 0 {
@@ -108,8 +108,8 @@ func (c topicChoice) find(ctx context.Context, a *kadm.Client) (found []string, 
 	return slices.Compact(found), missing, nil
 }
 
-// begin finds out what is there to be read. It waits for the first topic unless the end that
-// the topics have now is asked for.
+// begin resolves the topics and their offsets. Without --until-end, it waits until at least one
+// topic exists.
 func (r *reader) begin(ctx context.Context, a *kadm.Client) error {
 	f := r.flags
 	found, missing, err := r.choice.find(ctx, a)
@@ -138,8 +138,8 @@ func (r *reader) begin(ctx context.Context, a *kadm.Client) error {
 	return nil
 }
 
-// findLate looks for topics that were not there before. They are read from their beginning
-// unless another place is asked for: all of their records have come since.
+// findLate looks for topics that were created after the start. By default they are read from the
+// beginning, because all their records are new.
 func (r *reader) findLate(ctx context.Context, a *kadm.Client) (late []string, err error) {
 	found, missing, err := r.choice.find(ctx, a)
 	if err != nil {
@@ -179,7 +179,7 @@ func (r *reader) findLate(ctx context.Context, a *kadm.Client) (late []string, e
 	return late, nil
 }
 
-// ignoreRetriable returns nil for an error that goes by itself: a new topic gets its leaders.
+// ignoreRetriable returns nil for temporary errors, such as those of a new topic without leaders.
 func ignoreRetriable(err error) error {
 	if kerr.IsRetriable(err) || errors.Is(err, context.DeadlineExceeded) {
 		return nil
@@ -190,8 +190,7 @@ func ignoreRetriable(err error) error {
 	return err
 }
 
-// watchTopics has a client read topics as they come into being, until ctx ends or none is to
-// be waited for any more.
+// watchTopics adds new topics to the client until ctx is done or no more are expected.
 func (r *reader) watchTopics(ctx context.Context, c *kgo.Client, end context.CancelCauseFunc) {
 	a := kadm.NewClient(c)
 	for r.waits() && runtime.Sleep(ctx, topicPollInterval) == nil {
@@ -211,14 +210,14 @@ func (r *reader) watchTopics(ctx context.Context, c *kgo.Client, end context.Can
 	}
 }
 
-// waits tells if topics may come that are to be read.
+// waits reports whether more topics are expected.
 func (r *reader) waits() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.missing > 0 || len(r.choice.patterns) > 0 && !r.flags.bounded()
 }
 
-// offsets returns where topics are read from.
+// offsets returns the start offsets of topics.
 func (r *reader) offsets(topics []string) map[string]map[int32]kgo.Offset {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -235,7 +234,7 @@ func (r *reader) offsets(topics []string) map[string]map[int32]kgo.Offset {
 	return out
 }
 
-// fromBeginning has a group read late topics from their beginning where it has not committed.
+// fromBeginning makes a group read late topics from the beginning where it has no committed offset.
 func (r *reader) fromBeginning(_ context.Context, fetched map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

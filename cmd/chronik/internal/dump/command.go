@@ -16,8 +16,7 @@ import (
 	"chronik/wal"
 )
 
-// walRecord is a record of the log with its commands decoded. Its entries
-// stand in the place of the embedded ones in JSON.
+// walRecord is a log record with decoded commands. Its Entries replace the embedded ones in JSON.
 type walRecord struct {
 	wal.DumpRecord
 	Entries []walEntry `json:"entries,omitempty"`
@@ -29,8 +28,8 @@ type walEntry struct {
 	Command *commandInfo `json:"command,omitempty"`
 }
 
-// commandInfo is a decoded command: of the metadata shard, or with items, or
-// with the reason why it could not be decoded.
+// commandInfo is a decoded command. Only commands of data shards have items. If decoding failed,
+// head holds the error.
 type commandInfo struct {
 	head  fields
 	items []fields
@@ -73,8 +72,7 @@ func (f fields) MarshalJSON() ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// String returns name=value pairs. Values that are no plain numbers or words
-// are JSON.
+// String returns name=value pairs. Values other than plain numbers and words are JSON.
 func (f fields) String() string {
 	parts := make([]string, 0, len(f))
 	for _, x := range f {
@@ -133,7 +131,7 @@ func entryCommand(b []byte) (commandInfo, error) {
 	return c, nil
 }
 
-// itemOf describes the iterator's present item.
+// itemOf describes the iterator's current item.
 func itemOf(it *entry.Iterator) fields {
 	switch it.Kind() {
 	case entry.KindAppend:
@@ -183,8 +181,7 @@ func itemOf(it *entry.Iterator) fields {
 	}
 }
 
-// movedOffset returns the first offset of a batch that has one, -1 if the bytes
-// are none.
+// movedOffset returns the base offset of an imported batch, or -1 if raw is too short.
 func movedOffset(raw []byte) int64 {
 	if len(raw) < batch.HeaderSize {
 		return -1

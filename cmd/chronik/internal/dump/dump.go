@@ -25,8 +25,7 @@ broker and may be used beside one.`,
 	return cmd
 }
 
-// buffered calls fn with a buffered out, and flushes what was printed before
-// an error, too.
+// buffered calls fn with a buffered writer and flushes it, even after an error.
 func buffered(out io.Writer, fn func(*bufio.Writer) error) error {
 	w := bufio.NewWriterSize(out, 64<<10)
 	return errors.Join(fn(w), w.Flush())

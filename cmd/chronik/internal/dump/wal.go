@@ -63,8 +63,7 @@ own. A command that cannot be decoded has an error instead.`,
 	return cmd
 }
 
-// walDir returns the directory of the log, of which exactly one of a and
-// dataDir must tell.
+// walDir returns the log's directory. Exactly one of the argument and --data-dir must be given.
 func walDir(a []string, dataDir string) (string, error) {
 	switch {
 	case len(a) == 1 && dataDir == "":

@@ -73,8 +73,7 @@ func parseOffset(s string) (Point, error) {
 	return Point{}, cli.Usagef("--offset %q is not a whole number, beginning or end; use --from-time for a time", s)
 }
 
-// stop returns the offset to stop at in a partition whose log holds [low, high). It may be one
-// that is still to come.
+// stop returns the end offset in a partition whose log holds [low, high). It can lie beyond high.
 func (p Point) stop(low, high, byTime int64) int64 {
 	switch {
 	case p.Kind == AtTime:
@@ -87,7 +86,7 @@ func (p Point) stop(low, high, byTime int64) int64 {
 	return p.Offset
 }
 
-// ParseTime reads a flag's time, or a duration before now.
+// ParseTime parses the value of a flag as a time, or as a duration before now.
 func ParseTime(flag, s string, now time.Time) (time.Time, error) {
 	if d, err := text.Duration(s); err == nil && d >= 0 {
 		return now.Add(-d), nil
@@ -99,7 +98,7 @@ func ParseTime(flag, s string, now time.Time) (time.Time, error) {
 	return t, nil
 }
 
-// offset returns what a group begins with where it has not committed.
+// ResetOffset returns where a group starts in partitions without a committed offset.
 func (p Point) ResetOffset() kgo.Offset {
 	switch p.Kind {
 	case AtBeginning:

@@ -12,8 +12,8 @@ import (
 	"chronik/cmd/chronik/internal/cli"
 )
 
-// Span is what is to be read: for each partition the first offset, where its log begins, and
-// the offset to stop at.
+// Span holds, for each partition, the first offset to read, the log start offset and the offset to
+// stop at.
 type Span struct {
 	Starts, Lows, Ends map[cli.PartitionKey]int64
 }
@@ -48,7 +48,7 @@ func (r Range) Resolve(ctx context.Context, a *kadm.Client, s *Span, topics ...s
 	if err != nil {
 		return cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToRead, topics...)), "")
 	}
-	// at returns the offsets that a time stands for.
+	// at looks up the offsets of a point that is given as a time.
 	at := func(p Point) (kadm.ListedOffsets, error) {
 		if p.Kind != AtTime {
 			return highs, nil
@@ -95,7 +95,7 @@ func (r Range) Resolve(ctx context.Context, a *kadm.Client, s *Span, topics ...s
 	return nil
 }
 
-// done tells if positions, a part of the partitions, are all at the end.
+// Done reports whether all positions have reached the end. They may cover only some partitions.
 func (s *Span) Done(positions map[cli.PartitionKey]int64) bool {
 	for p, at := range positions {
 		if at < s.Ends[p] {

@@ -16,7 +16,7 @@ import (
 // lineReader reads lines of bounded length.
 type lineReader struct {
 	r    *bufio.Reader
-	max  int   // longest line in bytes, without its end, which is \n or \r\n
+	max  int   // in bytes, without the line ending
 	line int64 // number of the last line, from 1
 }
 
@@ -24,8 +24,9 @@ func newLineReader(r io.Reader, maxBytes int) *lineReader {
 	return &lineReader{r: bufio.NewReaderSize(text.NewReader(r), 64<<10), max: maxBytes}
 }
 
-// next returns a copy of the next line without its end, or io.EOF. The last
-// line may lack its end. Never more than the longest line is held in memory.
+// next returns a copy of the next line without its
+// or \r
+// , or io.EOF. The last line may lack the ending. Memory use is bounded by the maximum line length.
 func (l *lineReader) next() ([]byte, error) {
 	l.line++
 	line := []byte{}
@@ -39,7 +40,8 @@ func (l *lineReader) next() ([]byte, error) {
 		if ended {
 			line = bytes.TrimSuffix(line, []byte("\r"))
 		}
-		// Half of a line end may wait for the other one.
+		// A trailing \r may be the first half of \r
+		// .
 		if n := len(line); n > l.max && (ended || n > l.max+1 || line[n-1] != '\r') {
 			return nil, fmt.Errorf("line %d is longer than %d bytes (see --max-record-bytes)", l.line, l.max)
 		}

@@ -18,11 +18,11 @@ import (
 	"chronik/protocol/text"
 )
 
-// recordForm shows what a line of JSON looks like.
+// recordForm shows the expected input in error messages.
 const recordForm = `a record is an object like {"key":"alice","value":"hello"}`
 
-// recordInput is a record as people and consume --json write it. Where it comes from is
-// known there, but says nothing about where it goes.
+// recordInput is one line of JSON input. Topic and Offset are ignored; they are accepted because
+// consume --json prints them.
 type recordInput struct {
 	Topic         json.RawMessage `json:"topic"`
 	Offset        json.RawMessage `json:"offset"`
@@ -48,7 +48,7 @@ func (h *headersInput) UnmarshalJSON(raw []byte) error {
 	if _, err := d.Token(); err != nil {
 		return err
 	}
-	for d.More() { // a map would lose their order, and keys that are there twice
+	for d.More() { // A map would lose the order and repeated keys.
 		var in headerInput
 		key, err := d.Token()
 		if err == nil {
@@ -72,8 +72,8 @@ type headerInput struct {
 	ValueEncoding string          `json:"value_encoding"`
 }
 
-// recordOf reads a record from a line of JSON. Without a partition it has number -1,
-// without a timestamp the zero time.
+// recordOf parses a line of JSON. A missing partition becomes -1, and a missing timestamp the zero
+// time.
 func recordOf(line []byte) (*kgo.Record, error) {
 	if !utf8.Valid(line) {
 		return nil, errors.New("it is not UTF-8; bytes that are no text are written in base64, with value_encoding")
@@ -114,7 +114,7 @@ func recordOf(line []byte) (*kgo.Record, error) {
 	return r, errors.Join(errs[:]...)
 }
 
-// jsonError says what is wrong with a line in terms of records.
+// jsonError rewords a decoding error without Go type names.
 func jsonError(err error) error {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		if wrong.Field == "" {
@@ -129,8 +129,8 @@ func jsonError(err error) error {
 	return fmt.Errorf("%s; %s", what, recordForm)
 }
 
-// bytesOf returns what a key or value stands for: nil for null, a string's text, and any
-// other JSON as it is written.
+// bytesOf decodes a key or value: null becomes nil, a string its text, and other JSON stays
+// verbatim.
 func bytesOf(field string, raw json.RawMessage, encoding string) ([]byte, error) {
 	switch {
 	case raw == nil, string(raw) == "null":
@@ -161,8 +161,8 @@ func bytesOf(field string, raw json.RawMessage, encoding string) ([]byte, error)
 	return nil, fmt.Errorf(`%s_encoding %q is not known: leave it out for text, or write "base64"`, field, encoding)
 }
 
-// hasLoneSurrogate tells if a JSON string has an escape that is no character: the decoder
-// puts another one in its place and says nothing.
+// hasLoneSurrogate reports whether JSON text has an unpaired surrogate escape, which the decoder
+// would silently replace.
 func hasLoneSurrogate(raw []byte) bool {
 	unit := func(at int) uint64 {
 		if at+6 > len(raw) || raw[at] != '\\' || raw[at+1] != 'u' {
@@ -187,17 +187,18 @@ func hasLoneSurrogate(raw []byte) bool {
 			}
 			i += 11
 		default:
-			i++ // what is escaped
+			i++ // Skip the escaped character.
 		}
 	}
 	return false
 }
 
-// timeOf reads a timestamp: as consume prints it, or in milliseconds since 1970.
+// timeOf parses a timestamp: a string in a format of [text.Time], or a number of milliseconds since
+// 1970.
 func timeOf(raw json.RawMessage) (time.Time, error) {
 	switch string(raw) {
 	case "":
-		return time.Time{}, nil // that of its sending
+		return time.Time{}, nil // The client uses the current time.
 	case "null":
 		return cli.NoTimestamp, nil
 	}

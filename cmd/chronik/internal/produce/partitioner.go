@@ -9,15 +9,15 @@ import (
 	"chronik/cmd/chronik/internal/cli"
 )
 
-// spreadBytes is how much goes to one partition before records without a key go to the next,
-// as clients do by default.
+// spreadBytes is the amount of keyless records that goes to one partition before the next is
+// chosen. It is the client's default.
 const spreadBytes = 64 << 10
 
-// partitioner sends records to the partition that they name, and those with a negative one where
-// clients do by default: to that of their key, or to any.
+// partitioner sends a record to the partition that it names. If that is negative, the client's
+// default applies: by key, or spread evenly.
 type partitioner struct {
 	byKey kgo.Partitioner
-	has   atomic.Int32 // partitions, once a record names one that is not there
+	has   atomic.Int32 // the partition count, once a record names a partition beyond it
 }
 
 func newPartitioner() *partitioner {
@@ -29,7 +29,7 @@ func (s *partitioner) ForTopic(topic string) kgo.TopicPartitioner {
 	return &topicPartitioner{TopicBackupPartitioner: s.byKey.ForTopic(topic).(kgo.TopicBackupPartitioner), has: &s.has} //nolint:forcetypeassert // it is one
 }
 
-// missing says that the partition which a record names is not there, if that is so.
+// missing returns an error if r names a partition that does not exist.
 func (s *partitioner) missing(r *kgo.Record) error {
 	if n := s.has.Load(); n > 0 && r.Partition >= n {
 		return fmt.Errorf("there is no partition %d, the topic has %s", r.Partition, cli.Count(int(n), "partition"))

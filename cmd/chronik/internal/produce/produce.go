@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	// producedBytesMax and producedRecordsMax bound what is read from stdin and
-	// not yet acknowledged; reading waits above them.
+	// producedBytesMax and producedRecordsMax limit the unacknowledged input. Reading blocks above
+	// them.
 	producedBytesMax   = 64 << 20
 	producedRecordsMax = 100_000
 	// recordBytesLimit is the most that --max-record-bytes accepts: one batch
 	// must fit into one request.
 	recordBytesLimit = 64 << 20
-	// flushTimeout bounds the wait for records under way after an interrupt.
+	// flushTimeout bounds the wait for in-flight records after an interrupt.
 	flushTimeout = 5 * time.Second
 )
 
@@ -99,7 +99,7 @@ aborted (records).`,
 	return cmd
 }
 
-// What --input knows.
+// The values of --input.
 const (
 	inputLines = "lines"
 	inputJSON  = "json"
@@ -163,7 +163,7 @@ func (f *produceFlags) txnOptions(cmd *cobra.Command) ([]kgo.Opt, error) {
 	return []kgo.Opt{kgo.TransactionalID(f.txn.id), kgo.TransactionTimeout(f.txn.timeout)}, nil
 }
 
-// lineBytes is the longest line. A byte of a record takes up to six in JSON, as in \u0000.
+// lineBytes returns the maximum line length. In JSON, one byte can take six, as in \u0000.
 func (f *produceFlags) lineBytes() int {
 	if f.input == inputJSON {
 		return 6*f.recordBytes + 64<<10
@@ -171,8 +171,8 @@ func (f *produceFlags) lineBytes() int {
 	return f.recordBytes
 }
 
-// batchBytes is the longest batch: it has room for one longest line with its
-// headers and what surrounds it.
+// batchBytes returns the maximum batch size, which fits the largest record with its headers and
+// framing.
 func (f *produceFlags) batchBytes() int32 {
 	n := f.recordBytes + 1024
 	for _, h := range f.headers {
@@ -293,7 +293,7 @@ func (f *produceFlags) records(cmd *cobra.Command, separator []byte, headers []c
 	}
 }
 
-// record makes a record of a line. line is its own copy.
+// record converts a line to a record, which takes ownership of line.
 func (f *produceFlags) record(line []byte, number int64, separator []byte, headers []cli.Pair) (*kgo.Record, error) {
 	r, err := &kgo.Record{Value: line, Partition: -1}, error(nil)
 	switch {
@@ -318,7 +318,7 @@ func (f *produceFlags) record(line []byte, number int64, separator []byte, heade
 	return r, nil
 }
 
-// sizeOf returns what a record takes in a batch, about.
+// sizeOf returns the approximate size of a record in a batch.
 func sizeOf(r *kgo.Record) int {
 	n := len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {

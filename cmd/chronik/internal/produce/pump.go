@@ -17,24 +17,24 @@ import (
 	"chronik/cmd/chronik/internal/cli"
 )
 
-// producer hands records to a client and counts their outcomes.
+// producer submits records to a client and counts the outcomes.
 type producer struct {
 	client      *kgo.Client
 	bar         *progressbar.ProgressBar
-	acks        bool         // the broker tells offsets
+	acks        bool         // the broker returns offsets
 	partitioner *partitioner // nil if no record names its partition
 
-	txn *txnWriter // nil: records count for themselves
+	txn *txnWriter // nil without transactions
 
-	deliveryTimeout time.Duration   // how long a record is, 0 if the client knows
+	deliveryTimeout time.Duration   // 0 if the client enforces the timeout
 	delivery        context.Context //nolint:containedctx // see until, guarded by gate
-	begun           time.Time       // of delivery, guarded by gate
+	begun           time.Time       // when delivery was created, guarded by gate
 
 	failed    chan struct{} // closed at the first failure
-	gate      sync.Mutex    // held while a record is handed to the client
+	gate      sync.Mutex    // held while a record is submitted
 	submitted int64         // records, guarded by gate
-	last      int64         // the line of the last one, guarded by gate
-	ended     bool          // the input is read to its end, guarded by gate
+	last      int64         // line of the last submitted record, guarded by gate
+	ended     bool          // the input has reached EOF, guarded by gate
 
 	mu    sync.Mutex
 	sum   Summary
@@ -42,8 +42,8 @@ type producer struct {
 	first error // of the first record that failed
 	open  openLines
 
-	line    int64 // in the input, of the record that is to blame
-	longest int   // its size, if that is why
+	line    int64 // input line of the record that caused the failure
+	longest int   // its size, if it was too large
 }
 
 // Summary is what produce --json prints.
@@ -53,13 +53,13 @@ type Summary struct {
 	Failed       int64               `json:"failed"`
 	Bytes        int64               `json:"bytes"`
 	Seconds      float64             `json:"seconds"`
-	Transactions *int64              `json:"transactions,omitempty"` // that are committed
-	Aborted      *int64              `json:"aborted,omitempty"`      // records of the one that is not
+	Transactions *int64              `json:"transactions,omitempty"` // committed
+	Aborted      *int64              `json:"aborted,omitempty"`      // records of the uncommitted transaction
 	NextLine     *int64              `json:"next_line"`
 	Partitions   []ProducedPartition `json:"partitions"`
 }
 
-// ProducedPartition is where records went, in JSON output.
+// ProducedPartition describes the records written to one partition, in JSON output.
 type ProducedPartition struct {
 	Partition   int32  `json:"partition"`
 	Records     int64  `json:"records"`
@@ -74,13 +74,13 @@ func newProducer(c *kgo.Client, bar *progressbar.ProgressBar, topic string, acks
 	}
 }
 
-// pump produces what next returns, records and the numbers of their lines, until it
-// returns io.EOF, a record fails or ctx ends, and waits for the outcome of every record handed over. The error
-// is next's or the interrupt, not that of a record.
+// pump produces the records that next returns with their line numbers, until next returns io.EOF, a
+// record fails or ctx is done. It then waits for the outcome of every submitted record. The
+// returned error does not include failed records; see [producer.failure].
 func (p *producer) pump(ctx context.Context, next func() (*kgo.Record, int64, error)) error {
 	reading, stop := context.WithCancel(ctx)
 	defer stop()
-	// Records under way are not given up with ctx, but some time after it.
+	// In-flight records get flushTimeout to complete after ctx is done.
 	delivery, giveUp := context.WithCancel(context.WithoutCancel(ctx))
 	defer giveUp()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(flushTimeout, giveUp) })()
@@ -94,8 +94,8 @@ func (p *producer) pump(ctx context.Context, next func() (*kgo.Record, int64, er
 		err = errors.New("interrupted before the end of the input")
 	}
 	stop()
-	// A reader that waits for stdin cannot be woken, but behind the gate it sees
-	// that it must not produce any more.
+	// A reader that is blocked on stdin cannot be woken. Once it acquires the gate, it sees that it
+	// must stop.
 	p.gate.Lock()
 	defer p.gate.Unlock()
 	p.client.Flush(delivery) //nolint:errcheck // what it did not wait for is counted
@@ -112,7 +112,7 @@ func (p *producer) pump(ctx context.Context, next func() (*kgo.Record, int64, er
 	return err
 }
 
-// read produces what next returns until reading ends.
+// read produces what next returns until reading is done.
 func (p *producer) read(reading, delivery context.Context, next func() (*kgo.Record, int64, error)) error {
 	for {
 		r, line, err := next()
@@ -131,8 +131,8 @@ func (p *producer) read(reading, delivery context.Context, next func() (*kgo.Rec
 	}
 }
 
-// hand gives the client a record as long as reading has not ended. It waits
-// for room.
+// submit passes a record to the client unless reading is done. It blocks while the client's buffer
+// is full.
 func (p *producer) submit(reading, delivery context.Context, r *kgo.Record, line int64) (ok bool, err error) {
 	p.gate.Lock()
 	defer p.gate.Unlock()
@@ -156,8 +156,9 @@ func (p *producer) submit(reading, delivery context.Context, r *kgo.Record, line
 	return err == nil, err
 }
 
-// until returns the context of the next record: how long it is retried. The client itself counts
-// from a record's timestamp on, which may be old. One context serves all records of a second.
+// deliveryContext returns the context that limits the retries of the next record. The client's own
+// timeout would count from the record's timestamp, which may be old. Records of the same second
+// share a context.
 func (p *producer) deliveryContext(delivery context.Context) context.Context {
 	if p.deliveryTimeout == 0 {
 		return delivery
@@ -170,8 +171,7 @@ func (p *producer) deliveryContext(delivery context.Context) context.Context {
 	return p.delivery
 }
 
-// openLines are the lines of records that have been handed over, from the first one on that
-// is not acknowledged.
+// openLines holds the line numbers of submitted records, from the first unacknowledged one on.
 type openLines struct {
 	first int64   // number of the first record
 	lines []int64 // 0 for one that is acknowledged
@@ -189,7 +189,7 @@ func (o *openLines) acknowledged(number int64) {
 	}
 }
 
-// nextLine returns the line before which all are acknowledged, 0 if the whole input is.
+// nextLine returns the first unacknowledged line, or 0 if the whole input is acknowledged.
 func (p *producer) nextLine() int64 {
 	p.gate.Lock()
 	defer p.gate.Unlock()
@@ -204,8 +204,8 @@ func (p *producer) nextLine() int64 {
 	return p.last + 1
 }
 
-// unknown returns how many records were neither acknowledged nor refused. The
-// caller holds the gate.
+// unknown returns the number of records that were neither acknowledged nor rejected. The caller
+// holds the gate.
 func (p *producer) unknown() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -217,7 +217,7 @@ func (p *producer) done(r *kgo.Record, number, line int64, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrAborting) {
-		return // given up: it may have been sent, so its outcome is unknown
+		return // The record may have been sent, so its outcome is unknown.
 	}
 	if err != nil {
 		if errors.Is(err, context.DeadlineExceeded) {
@@ -231,7 +231,7 @@ func (p *producer) done(r *kgo.Record, number, line int64, err error) {
 			p.first, p.line = err, line
 			close(p.failed)
 		}
-		// Of the records that fail together because they are too large it is the longest.
+		// If a batch is too large, report its longest record.
 		if n := len(r.Key) + len(r.Value); errors.Is(err, kerr.MessageTooLarge) && n > p.longest {
 			p.line, p.longest = line, n
 		}
@@ -313,11 +313,11 @@ func (s Summary) String() string {
 		cli.Count(s.Acknowledged, "record"), in, s.Failed, s.Bytes, s.Seconds, rate)
 }
 
-// progressEvery is how often the number of records is brought up to date.
+// progressEvery is the number of records between two updates of the displayed count.
 const progressEvery = 1000
 
-// newProgress shows records, bytes and their rate on a terminal. Elsewhere, and
-// when lines are typed, it shows nothing.
+// newProgress returns a progress bar. It is visible only if out is a terminal and the input is not
+// typed.
 func newProgress(out io.Writer, typed bool) *progressbar.ProgressBar {
 	return progressbar.NewOptions64(-1,
 		progressbar.OptionSetDescription("producing"), progressbar.OptionSetWriter(out),

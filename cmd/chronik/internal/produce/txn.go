@@ -12,22 +12,22 @@ import (
 	"chronik/cmd/chronik/internal/cli"
 )
 
-// txnEndTimeout bounds the end of a transaction.
+// txnEndTimeout bounds a commit or abort.
 const txnEndTimeout = 30 * time.Second
 
-// txnWriter writes records in transactions, one after the other. Until a transaction is
-// committed its records do not count. The producer's gate guards it.
+// txnWriter is the state of consecutive transactions. Records count as acknowledged only once their
+// transaction is committed. The producer's gate guards it.
 type txnWriter struct {
 	id      string
-	lines   int64 // of one transaction, 0: all
+	lines   int64 // records per transaction; 0 means all
 	timeout time.Duration
 
-	open   int64 // records of the open one
+	open   int64 // records in the open transaction
 	before txnTally
-	dead   bool // the client can go on no more
+	dead   bool // the client cannot continue
 }
 
-// txnTally is what was acknowledged when a transaction began.
+// txnTally holds the counts at the start of a transaction.
 type txnTally struct {
 	acknowledged, bytes int64
 	parts               map[int32]ProducedPartition
@@ -62,14 +62,14 @@ func (p *producer) commitFull(ctx context.Context) error {
 	}
 	select {
 	case <-p.failed:
-		return nil // likewise
+		return nil // The transaction is aborted at the end.
 	default:
 		return p.endTxn(kgo.TryCommit)
 	}
 }
 
-// endTxn ends the open transaction, if there is one, and counts its records or not. The
-// producer's gate is held.
+// endTxn commits or aborts the open transaction, if any. Unless it commits, its records are removed
+// from the counts. The producer's gate is held.
 func (p *producer) endTxn(how kgo.TransactionEndTry) error {
 	x := p.txn
 	if x == nil || x.open == 0 || x.dead {

@@ -118,7 +118,7 @@ func (f *alterFlags) alterConfigs(ctx context.Context, a *kadm.Client, name stri
 	return nil
 }
 
-// checkUnset refuses keys that topics do not have: brokers take resetting them for done.
+// checkUnset rejects unknown keys, because brokers report success for resetting them.
 func (f *alterFlags) checkUnset(ctx context.Context, a *kadm.Client, name string) error {
 	if len(f.unset) == 0 {
 		return nil

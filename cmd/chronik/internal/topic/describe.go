@@ -108,11 +108,11 @@ func describeTopic(ctx context.Context, a *kadm.Client, name string) (*Descripti
 	return d, err
 }
 
-// offsetsTimeout bounds the wait for leaders that do not tell their offsets.
+// offsetsTimeout bounds the wait for unresponsive leaders.
 const offsetsTimeout = 5 * time.Second
 
-// knownOffsets lists the offsets of the partitions whose leaders tell them: a topic is described
-// also while some of them have no leader.
+// knownOffsets returns the offsets that are available, so that a topic can be described while some
+// partitions have no leader.
 func knownOffsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topic string) (kadm.ListedOffsets, error) {
 	ctx, cancel := context.WithTimeout(ctx, offsetsTimeout)
 	defer cancel()
@@ -123,7 +123,7 @@ func knownOffsets(ctx context.Context, list func(context.Context, ...string) (ka
 	return offsets, nil
 }
 
-// offsetOf returns a listed offset, nil if the partition did not tell it.
+// offsetOf returns a listed offset, or nil if it is unavailable.
 func offsetOf(offsets kadm.ListedOffsets, topic string, partition int32) *int64 {
 	o, ok := offsets.Lookup(topic, partition)
 	if !ok || o.Err != nil {

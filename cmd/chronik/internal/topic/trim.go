@@ -41,7 +41,7 @@ needs --yes.
 	return cmd
 }
 
-// trimmedPartition is one partition afterwards, in JSON output.
+// trimmedPartition is a partition's new log start offset in JSON output.
 type trimmedPartition struct {
 	Partition      int32 `json:"partition"`
 	LogStartOffset int64 `json:"log_start_offset"`
@@ -79,7 +79,7 @@ func (f *trimFlags) run(cmd *cobra.Command, name string) error {
 	})
 }
 
-// offsets returns before which offset of which partition records go.
+// offsets returns the new log start offsets; -1 means the high watermark.
 func (f *trimFlags) offsets(ctx context.Context, a *kadm.Client, name string, one bool) (kadm.Offsets, error) {
 	topics, err := a.ListTopics(ctx, name)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 	"chronik/protocol/text"
 )
 
-// txnPause is the time between two looks at a transaction that is ending.
+// txnPause is the polling interval for a transaction that is being aborted.
 const txnPause = 50 * time.Millisecond
 
 type abortFlags struct {
@@ -29,12 +29,12 @@ type abortFlags struct {
 	producer  int64
 }
 
-// abortedTxn is a transaction that was ended, in JSON output.
+// abortedTxn is an aborted transaction in JSON output.
 type abortedTxn struct {
 	ID          *string               `json:"transactional_id"` // null if no coordinator knows it
 	ProducerID  int64                 `json:"producer_id"`
 	Partitions  []cli.TopicPartitions `json:"partitions"`
-	FirstOffset *int64                `json:"first_offset"` // of a hanging one
+	FirstOffset *int64                `json:"first_offset"` // only for a hanging transaction
 }
 
 func newAbort() *cobra.Command {
@@ -120,9 +120,8 @@ func placesOf(all []cli.TopicPartitions) string {
 	return cli.Count(n, "partition")
 }
 
-// abortTxn takes a transactional id over, as a new producer of that id would, and waits for
-// the end of its transaction. Which end that is the coordinator says: the owner may have been
-// faster.
+// abortTxn fences the producer of a transactional ID, as a new producer would, and waits for the
+// transaction to complete. It checks the outcome, because the producer may have committed first.
 func abortTxn(ctx context.Context, c *kgo.Client, id string) (*abortedTxn, error) {
 	a := kadm.NewClient(c)
 	t, err := describeTxn(ctx, a, id)
@@ -156,7 +155,7 @@ func abortTxn(ctx context.Context, c *kgo.Client, id string) (*abortedTxn, error
 	return &abortedTxn{ID: &id, ProducerID: t.ProducerID, Partitions: t.Partitions}, nil
 }
 
-// abortHanging writes the marker that ends a transaction in one partition.
+// abortHanging writes an abort marker to one partition.
 func (f *abortFlags) abortHanging(ctx context.Context, a *kadm.Client) (*abortedTxn, error) {
 	where := kadm.TopicsSet{}
 	where.Add(f.topic, f.partition)

@@ -70,7 +70,8 @@ func (f *listFlags) run(ctx context.Context, cmd *cobra.Command, a *kadm.Client)
 	return nil
 }
 
-// listTxns returns the transactional ids of some producers in some states, of all without.
+// listTxns returns the transactional IDs that match producers and states. An empty filter matches
+// all.
 func listTxns(ctx context.Context, a *kadm.Client, producers []int64, states []string) ([]Info, error) {
 	listed, err := cli.RetryDial(ctx, func() (kadm.ListedTransactions, error) { return a.ListTransactions(ctx, producers, states) })
 	if err != nil || len(listed) == 0 {
@@ -82,7 +83,7 @@ func listTxns(ctx context.Context, a *kadm.Client, producers []int64, states []s
 	}
 	var out []Info
 	for _, d := range described.Sorted() {
-		if d.Err == nil { // else it was forgotten since
+		if d.Err == nil { // Otherwise it expired after the listing.
 			out = append(out, infoOf(&d))
 		}
 	}

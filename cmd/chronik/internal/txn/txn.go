@@ -55,12 +55,12 @@ func partitionsOf(set kadm.TopicsSet) []cli.TopicPartitions {
 	return out
 }
 
-// open tells if a transaction is under way: it may hold up who reads committed records.
+// open reports whether a transaction is in progress, and so may block read_committed consumers.
 func (t *Info) open() bool {
 	return t.State == cli.TxnOngoing || t.State == cli.TxnPrepareCommit || t.State == cli.TxnPrepareAbort
 }
 
-// age says for how long a transaction has been open.
+// age returns how long the transaction has been open.
 func (t *Info) age() string {
 	if t.Since == nil {
 		return "-"

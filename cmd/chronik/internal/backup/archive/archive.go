@@ -19,20 +19,20 @@ const (
 	nameLayout   = "2006-01-02T15-04-05Z" // sorts by time
 )
 
-// Archive is a directory with copies.
+// Archive is a directory of backups.
 type Archive struct {
 	fs   vfs.FS
 	dir  string
-	lock io.Closer // nil for one that is only read
+	lock io.Closer // nil if opened read-only
 }
 
-// ErrBusy tells that another program writes to the archive.
+// ErrBusy means that another process is writing to the archive.
 var ErrBusy = errors.New("another backup is being written there")
 
-// Open opens an archive to read it.
+// Open opens an archive for reading.
 func Open(fsys vfs.FS, dir string) *Archive { return &Archive{fs: fsys, dir: dir} }
 
-// OpenToWrite opens an archive for a new copy, and makes its directory if it is missing.
+// OpenToWrite locks an archive for a new backup. It creates the directory if necessary.
 func OpenToWrite(fsys vfs.FS, dir string) (*Archive, error) {
 	if err := vfs.MkdirAllDurable(fsys, dir); err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func OpenToWrite(fsys vfs.FS, dir string) (*Archive, error) {
 	return a, err
 }
 
-// Close lets others write to the archive.
+// Close releases the archive's lock.
 func (a *Archive) Close() error {
 	if a.lock == nil {
 		return nil
@@ -60,10 +60,10 @@ func (a *Archive) Close() error {
 	return a.lock.Close()
 }
 
-// Names returns the names of all whole copies, oldest first.
+// Names returns the names of all complete backups, oldest first.
 func (a *Archive) Names() ([]string, error) { return a.with(manifestFile) }
 
-// with returns the directories of copies that have a file.
+// with returns the backup directories that contain file.
 func (a *Archive) with(file string) (names []string, err error) {
 	all, err := a.fs.List(a.dir)
 	if err != nil {
@@ -84,7 +84,7 @@ func (a *Archive) with(file string) (names []string, err error) {
 	return names, nil
 }
 
-// Load returns a whole copy by its name.
+// Load returns the manifest of a complete backup.
 func (a *Archive) Load(name string) (*Manifest, error) { return a.load(name, manifestFile) }
 
 func (a *Archive) load(name, file string) (*Manifest, error) {
@@ -113,8 +113,8 @@ func (a *Archive) readAll(path string) ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(f, 0, size))
 }
 
-// Latest returns what the next copy can go on from: the latest one, whole or not; nil if there is
-// none. Copies that are damaged do not count.
+// Latest returns the newest readable manifest, complete or not, or nil if there is none. The next
+// backup reuses its files.
 func (a *Archive) Latest() (*Manifest, error) {
 	var last *Manifest
 	var lastName string
@@ -135,8 +135,8 @@ func (a *Archive) Latest() (*Manifest, error) {
 	return last, nil
 }
 
-// Begin makes the directory of a new copy and returns its name, which comes after those of all
-// others, also if the clock was set back.
+// Begin creates the directory of a new backup and returns its name. The name sorts after all
+// others, even if the clock was set back.
 func (a *Archive) Begin(now time.Time) (string, error) {
 	names, err := a.fs.List(a.dir)
 	if err != nil {
@@ -151,10 +151,10 @@ func (a *Archive) Begin(now time.Time) (string, error) {
 	return name, vfs.MkdirAllDurable(a.fs, filepath.Join(a.dir, name))
 }
 
-// Checkpoint keeps what an unfinished copy has, so that the next one can go on from it.
+// Checkpoint saves the manifest of an unfinished backup, so that the next run can resume it.
 func (a *Archive) Checkpoint(name string, c *Manifest) error { return a.save(name, unfinished, c) }
 
-// Finish makes the copy a whole one. When it returns, everything in it is durable.
+// Finish completes a backup. When it returns, the whole backup is durable.
 func (a *Archive) Finish(name string, c *Manifest) error { return a.save(name, manifestFile, c) }
 
 func (a *Archive) save(name, file string, c *Manifest) error {
@@ -169,9 +169,9 @@ func (a *Archive) save(name, file string, c *Manifest) error {
 	return vfs.ReplaceFile(a.fs, filepath.Join(a.dir, name, file), text)
 }
 
-// Trim removes the oldest copies but for the last ones, none with keep 0, and all files that no
-// copy has. It returns how many copies have gone. A damaged copy.json stops it: what it names is
-// not known.
+// Trim removes all but the newest keep backups (none if keep is 0), and all files that no backup
+// uses. It returns the number of removed backups. It stops at a corrupt manifest, whose files are
+// unknown.
 func (a *Archive) Trim(keep int) (gone int, err error) {
 	names, err := a.Names()
 	if err != nil {
@@ -215,7 +215,7 @@ func (a *Archive) Trim(keep int) (gone int, err error) {
 	return gone, nil
 }
 
-// sweep removes what is not needed below a directory, and the directory if nothing is left.
+// sweep removes unneeded files below a directory, and the directory itself if it becomes empty.
 func (a *Archive) sweep(dir string, needed map[string]bool) (empty bool, err error) {
 	names, err := a.fs.List(dir)
 	if err != nil {

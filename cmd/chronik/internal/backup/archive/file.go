@@ -22,7 +22,7 @@ type Writer struct {
 	file File
 }
 
-// Create begins a file of a copy for records of a partition from an offset on.
+// Create starts a file in the named backup for a partition's records from an offset on.
 func (a *Archive) Create(name, topic string, partition int32, from int64) (*Writer, error) {
 	dir := filepath.Join(name, topic)
 	if err := vfs.MkdirAllDurable(a.fs, filepath.Join(a.dir, dir)); err != nil {
@@ -51,7 +51,7 @@ func (w *Writer) Append(b batch.Batch) error {
 // Size returns how many bytes were written.
 func (w *Writer) Size() int64 { return w.file.Bytes }
 
-// Finish makes the file durable. One without records is removed, and ok is false.
+// Finish makes the file durable. If the file is empty, Finish removes it and ok is false.
 func (w *Writer) Finish() (file File, ok bool, err error) {
 	defer w.f.Close()
 	path := filepath.Join(w.a.dir, w.file.Path)
@@ -65,7 +65,7 @@ func (w *Writer) Finish() (file File, ok bool, err error) {
 	return w.file, true, w.a.fs.SyncDir(filepath.Dir(path))
 }
 
-// Abandon gives the file up, as when the disk is full.
+// Abandon closes and removes the file, for example when the disk is full.
 func (w *Writer) Abandon() error {
 	w.f.Close()
 	return w.a.fs.Remove(filepath.Join(w.a.dir, w.file.Path))
@@ -110,7 +110,7 @@ func (a *Archive) Scan(file File, visit func(batch.Batch)) error {
 	return cmp.Or(a.Verify(file), err, fmt.Errorf("%s changed while it was read", file.Path))
 }
 
-// Has tells if files are there and as long as they should be.
+// Has reports whether all files exist and have the expected size.
 func (a *Archive) Has(files []File) bool {
 	for _, f := range files {
 		if info, err := a.fs.Stat(filepath.Join(a.dir, f.Path)); err != nil || info.Size != f.Bytes {
@@ -120,9 +120,10 @@ func (a *Archive) Has(files []File) bool {
 	return true
 }
 
-// EndsWith tells if a file ends with a batch, apart from what each broker says differently about it.
+// EndsWith reports whether b is the last batch of a file. It ignores the leader epoch, which can
+// differ between brokers.
 func (a *Archive) EndsWith(file File, b batch.Batch) (bool, error) {
-	const same = 16 // what comes after base offset, length and leader epoch
+	const same = 16 // skips base offset, length and leader epoch
 	f, err := a.fs.Open(filepath.Join(a.dir, file.Path))
 	if err != nil {
 		return false, err
@@ -138,7 +139,7 @@ func (a *Archive) EndsWith(file File, b batch.Batch) (bool, error) {
 	return batch.Batch(end).BaseOffset() == b.BaseOffset() && string(end[same:]) == string(b[same:]), nil
 }
 
-// Read shows the batches of a file to visit, in order, each until visit returns.
+// Read calls visit for each batch of a file, in order. A batch is valid until visit returns.
 func (a *Archive) Read(file File, visit func(batch.Batch) error) error {
 	f, err := a.fs.Open(filepath.Join(a.dir, file.Path))
 	if err != nil {

@@ -29,7 +29,7 @@ func (c *Manifest) version() int {
 	return format
 }
 
-// Manifest says what a copy consists of.
+// Manifest lists the contents of a backup.
 type Manifest struct {
 	Format    int       `json:"format"`
 	ClusterID string    `json:"cluster_id"`
@@ -37,13 +37,13 @@ type Manifest struct {
 	Ended     time.Time `json:"ended"`
 	Topics    []Topic   `json:"topics"`
 	Groups    []Group   `json:"groups"`
-	// Users and Rules are of the whole cluster, and missing in a copy of chosen topics.
+	// Users and ACLs are absent from a backup of selected topics.
 	Users []User `json:"users,omitempty"`
 	ACLs  []ACL  `json:"rules,omitempty"`
 }
 
-// User is a way in which a user logs in, with what its cluster keeps of the password. All
-// numbers here and in [ACL] are those of Kafka's protocol.
+// User is a user's credential for one SCRAM mechanism. Numbers here and in [ACL] are those of the
+// Kafka protocol.
 type User struct {
 	Name       string `json:"name"`
 	Mechanism  int8   `json:"mechanism"`
@@ -51,7 +51,7 @@ type User struct {
 	Keys       []byte `json:"keys"`
 }
 
-// ACL is an ACL.
+// ACL is an access control entry.
 type ACL struct {
 	Type       int8   `json:"type"` // of the resource
 	Pattern    int8   `json:"pattern"`
@@ -62,13 +62,13 @@ type ACL struct {
 	Permission int8   `json:"permission"`
 }
 
-// Topic is a topic at the time of the copy.
+// Topic is a topic at the time of the backup.
 type Topic struct {
 	Name string `json:"name"`
-	ID   string `json:"id"` // of the topic in its cluster, which tells it from a later one of the same name
-	// Configs are those that somebody set.
+	ID   string `json:"id"` // distinguishes the topic from a later one of the same name
+	// Configs are the explicitly set configs.
 	Configs map[string]string `json:"configs"`
-	// Compacted tells that records may have gone from among the others.
+	// Compacted means that the offsets may have gaps.
 	Compacted  bool        `json:"compacted"`
 	Partitions []Partition `json:"partitions"` // by number
 }
@@ -83,7 +83,7 @@ type Partition struct {
 // File holds records of a partition from offset From up to To, exclusive. Last is the offset of its
 // last batch, Largest the size of its largest.
 type File struct {
-	Path    string `json:"path"` // from the archive's directory
+	Path    string `json:"path"` // relative to the archive's directory
 	From    int64  `json:"from"`
 	To      int64  `json:"to"`
 	Last    int64  `json:"last"`
@@ -95,13 +95,13 @@ type File struct {
 	Provisional bool `json:"provisional,omitempty"`
 }
 
-// Group is a consumer group with what it had committed.
+// Group is a consumer group with its committed offsets.
 type Group struct {
 	Name    string   `json:"name"`
 	Offsets []Offset `json:"offsets"`
 }
 
-// Offset is where a group goes on reading a partition.
+// Offset is a group's committed offset in a partition.
 type Offset struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -109,7 +109,7 @@ type Offset struct {
 	Metadata  string `json:"metadata,omitempty"`
 }
 
-// envelope protects a copy's text: the checksum is that of the text without spaces between values.
+// envelope adds a checksum to a manifest. It covers the manifest's compact JSON.
 type envelope struct {
 	SHA256 string          `json:"sha256"`
 	Copy   json.RawMessage `json:"copy"`
@@ -130,7 +130,7 @@ func checksum(b []byte) string {
 
 var errChecksum = errors.New("damaged: its checksum is wrong")
 
-// decode returns a copy in which everything is as this package writes it.
+// decode parses and validates a manifest.
 func decode(text []byte) (*Manifest, error) {
 	var e envelope
 	if err := json.Unmarshal(text, &e); err != nil {
@@ -154,7 +154,7 @@ func decode(text []byte) (*Manifest, error) {
 	return c, c.check()
 }
 
-// check finds what would lead a reader astray.
+// check verifies that topics, files and group offsets are consistent.
 func (c *Manifest) check() error {
 	partitions := make(map[string]int)
 	for _, t := range c.Topics {
@@ -185,7 +185,7 @@ func (c *Manifest) check() error {
 	return nil
 }
 
-// Files returns all files of the copy.
+// Files returns all files of the backup.
 func (c *Manifest) Files() iter.Seq[File] {
 	return func(yield func(File) bool) {
 		for _, t := range c.Topics {

@@ -55,10 +55,10 @@ func Backup(ctx context.Context, client *kgo.Client, dir string, o BackupOptions
 	return s, nil
 }
 
-// checkpointInterval is the time between two out of how far an unfinished copy is.
+// checkpointInterval is the minimum time between two saves of the unfinished manifest.
 const checkpointInterval = 5 * time.Second
 
-// isSelected tells if a list names something; an empty one names all.
+// isSelected reports whether list contains name. An empty list selects everything.
 func isSelected(list []string, name string) bool {
 	return len(list) == 0 || slices.Contains(list, name)
 }

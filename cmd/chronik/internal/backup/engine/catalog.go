@@ -13,13 +13,13 @@ import (
 	"chronik/wal/vfs"
 )
 
-// Summary is what a copy consists of, in JSON output.
+// Summary describes a backup in JSON output.
 type Summary struct {
 	Name       string `json:"name"`
 	Topics     int    `json:"topics"`
 	Partitions int    `json:"partitions"`
 	Groups     int    `json:"groups"`
-	Records    int64  `json:"records"` // offsets, of which a compacted topic does not use all
+	Records    int64  `json:"records"` // counts offsets, so it is too high for compacted topics
 	Bytes      int64  `json:"bytes"`
 	NewBytes   int64  `json:"new_bytes"`
 	Removed    int    `json:"removed"`
@@ -50,7 +50,8 @@ func (s *Summary) Contents() string {
 	return all
 }
 
-// openArchive returns the whole copies in a directory, of which there is one at least.
+// openArchive returns the archive in a directory and the names of its complete backups. It fails if
+// there is none.
 func openArchive(dir string) (*archive.Archive, []string, error) {
 	store := archive.Open(vfs.OS(), dir)
 	names, err := store.Names()

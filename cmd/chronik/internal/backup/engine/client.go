@@ -20,19 +20,19 @@ import (
 )
 
 const (
-	// copyWorkers is how many partitions are copied at the same time.
+	// copyWorkers is the number of partitions that are copied concurrently.
 	copyWorkers = 8
-	// retryTimeout is how long a partition may give no answer that helps before a copy ends.
+	// retryTimeout is how long a failing request is retried.
 	retryTimeout = 2 * time.Minute
-	// progressInterval is the time between two lines on how far a copy is.
+	// progressInterval is the time between two progress lines.
 	progressInterval = 5 * time.Second
 )
 
-// cluster asks the leaders of partitions, whoever they are at the moment.
+// cluster sends requests to the current leaders of partitions.
 type cluster struct {
 	client *kgo.Client
 	admin  *kadm.Client
-	out    io.Writer // for people
+	out    io.Writer // for progress lines and warnings
 
 	mu     sync.Mutex
 	topics map[string]kadm.TopicDetail
@@ -42,7 +42,7 @@ func newCluster(c *kgo.Client, out io.Writer) *cluster {
 	return &cluster{client: c, admin: kadm.NewClient(c), out: out, topics: make(map[string]kadm.TopicDetail)}
 }
 
-// request sends the leader of a partition a request, which is made for the topic's id.
+// request sends a request to the leader of a partition. build receives the topic's ID.
 func (c *cluster) request(ctx context.Context, topic string, partition int32, build func(id [16]byte) kmsg.Request) (kmsg.Response, error) {
 	c.mu.Lock()
 	t, ok := c.topics[topic]
@@ -192,7 +192,7 @@ func readLimit(got *kmsg.FetchResponseTopicPartition, isolation int8) int64 {
 
 var errNoRecords = errors.New("the broker's response has no records")
 
-// eachOf does jobs side by side, and ends all with the first that fails.
+// eachOf runs jobs concurrently. The first failure cancels the others.
 func eachOf[T any](ctx context.Context, jobs []T, do func(context.Context, T) error) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
@@ -218,13 +218,13 @@ func eachOf[T any](ctx context.Context, jobs []T, do func(context.Context, T) er
 	return context.Cause(ctx)
 }
 
-// progress tells people from time to time how far a copy is.
+// progress counts what a backup or restore has copied.
 type progress struct {
 	offsets, bytes atomic.Int64
-	all            int64 // offsets
+	all            int64 // offsets to copy in total
 }
 
-// report prints lines until it is ended.
+// report prints a line every progressInterval until end is called.
 func (c *progress) report(out io.Writer) (end func()) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup

@@ -17,22 +17,22 @@ import (
 	"chronik/protocol/batch"
 )
 
-// fillBatchBytes is the size up to which records are put into one batch: what topics take by default.
+// fillBatchBytes is the target size of a batch. It is below the default max.message.bytes.
 const fillBatchBytes = 900 << 10
 
-// filler writes the records of one partition into the new topic. They are numbered anew: an offset
-// is the number of records before it.
+// filler writes the records of one partition to the new topic. The records get consecutive offsets
+// from 0.
 type filler struct {
 	*restorer
 	topic     *archive.Topic
 	partition int32
 
 	existing int64            // records that an earlier run has written
-	last     *batch.Record    // of them, nil if it has gone meanwhile
+	last     *batch.Record    // the last existing record; nil if retention has deleted it
 	next     int64            // the next record's offset
 	written  int64            // bytes that this run has produced
 	sequence int32            // of the next batch
-	commits  []archive.Offset // of groups, by offset; Metadata is the group's name
+	commits  []archive.Offset // group offsets still to map, sorted; Metadata holds the group's name
 	builder  *batch.Builder
 }
 
@@ -88,7 +88,7 @@ func (f *filler) foreignWrite() error {
 	return fmt.Errorf("somebody else writes to topic %q while it is restored: stop them, delete the topic, and run the command again", f.name())
 }
 
-// findEnd finds how much an earlier run has written.
+// findEnd looks up how many records an earlier run has written, and the last of them.
 func (f *filler) findEnd(ctx context.Context) error {
 	if !f.created(*f.topic) {
 		return nil
@@ -110,7 +110,7 @@ func (f *filler) findEnd(ctx context.Context) error {
 	}
 	b, _, err := batch.Next(got.RecordBatches)
 	if err != nil {
-		return nil // its own configuration has removed all: the topic is complete
+		return nil // Retention has deleted the records, so the earlier run had completed the topic.
 	}
 	for r, err := range batch.Records(b) {
 		if err != nil {
@@ -121,12 +121,13 @@ func (f *filler) findEnd(ctx context.Context) error {
 	return nil
 }
 
-// isLast tells if a record is the last one that an earlier run has written.
+// isLast reports whether r is the last record that an earlier run has written.
 func (f *filler) isLast(r *batch.Record) bool {
 	return f.last == nil || r.Timestamp == f.last.Timestamp && bytes.Equal(r.Key, f.last.Key) && bytes.Equal(r.Value, f.last.Value)
 }
 
-// mapOffsets out where groups go on that had committed offsets below one.
+// mapOffsets maps the pending group offsets below a backup offset to the offset of the next
+// restored record.
 func (f *filler) mapOffsets(below int64, metadata map[string]string) {
 	for len(f.commits) > 0 && f.commits[0].Offset < below {
 		group := f.commits[0].Metadata
@@ -139,7 +140,7 @@ func (f *filler) mapOffsets(below int64, metadata map[string]string) {
 	}
 }
 
-// add takes the records of a batch that the partition had when it was copied.
+// add appends the records of b that lie within the partition's range in the backup.
 func (f *filler) add(ctx context.Context, b batch.Batch, p archive.Partition, metadata map[string]string) error {
 	for r, err := range batch.Records(b) {
 		if err != nil {
@@ -179,7 +180,7 @@ func (f *filler) options(codec batch.Codec) batch.Options {
 	return batch.Options{Codec: codec, Producer: &batch.Producer{ID: f.producer.ProducerID, Epoch: f.producer.ProducerEpoch, BaseSequence: f.sequence}}
 }
 
-// flush writes what was gathered, once: a batch that is sent again has the same sequence.
+// flush produces the pending batch exactly once: a retry has the same sequence number.
 func (f *filler) flush(ctx context.Context) error {
 	if f.builder == nil || f.builder.NumRecords() == 0 {
 		return nil

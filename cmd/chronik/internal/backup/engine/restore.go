@@ -38,7 +38,7 @@ type Plan struct {
 	manifest *archive.Manifest
 }
 
-// Restored is what a restore has brought back, in JSON output.
+// Restored is the result of a restore in JSON output.
 type Restored struct {
 	Name       string `json:"name"`
 	Topics     int    `json:"topics"`
@@ -87,7 +87,7 @@ func PlanRestore(dir string, o RestoreOptions) (*Plan, error) {
 	}
 	c.Groups = slices.DeleteFunc(c.Groups, func(g archive.Group) bool { return len(g.Offsets) == 0 })
 	if len(o.Topics) > 0 || o.Prefix != "" {
-		c.Users, c.ACLs = nil, nil // they are of a whole cluster
+		c.Users, c.ACLs = nil, nil // They belong to a restore of the whole cluster.
 	}
 	o.Name = name
 	return &Plan{o, store, c}, nil
@@ -108,8 +108,8 @@ func Restore(ctx context.Context, client *kgo.Client, p *Plan) (Restored, error)
 type restorer struct {
 	*cluster
 	Plan
-	// Marker is a group that has committed offset 0 for each topic that this copy's restore has
-	// made: so one that was broken off knows its own.
+	// marker is a group that commits offset 0 for each topic that the restore creates. A resumed
+	// restore recognizes its own topics by it.
 	marker   string
 	own      kadm.OffsetResponses
 	producer kmsg.InitProducerIDResponse
@@ -118,14 +118,14 @@ type restorer struct {
 	retention map[string]*retentionCheck // by the topic's name in the backup
 
 	result     sync.Mutex              // guards the rest
-	groups     map[string]kadm.Offsets // what they commit
+	groups     map[string]kadm.Offsets // offsets to commit, by group
 	records    int64
 	renumbered int
 
 	addedUsers, addedACLs int
 }
 
-// prepare finds everything that would stop the restore later. It changes nothing.
+// prepare checks for conflicts and corrupt files. It changes nothing.
 func (r *restorer) prepare(ctx context.Context) error {
 	topics, err := r.admin.ListTopics(ctx)
 	if err != nil {
@@ -152,7 +152,7 @@ func (r *restorer) prepare(ctx context.Context) error {
 	return r.checkFiles(ctx)
 }
 
-// created tells if an earlier run of the same restore has made a topic.
+// created reports whether an earlier run of the same restore has created a topic.
 func (r *restorer) created(t archive.Topic) bool {
 	o, ok := r.own.Lookup(r.opts.Prefix+t.Name, 0)
 	return ok && o.At >= 0
@@ -207,8 +207,8 @@ func (r *restorer) run(ctx context.Context) error {
 	return nil
 }
 
-// restoreConfigs returns the configurations that a topic has while it is filled: nothing expires, all
-// times are taken as they are, and the largest batch fits.
+// restoreConfigs returns the configs of a topic while it is being restored: nothing expires, all
+// timestamps are accepted unchanged, and the largest batch fits.
 func restoreConfigs(t *archive.Topic) map[string]string {
 	const usual = 1 << 20
 	largest := int64(0)
@@ -220,13 +220,13 @@ func restoreConfigs(t *archive.Topic) map[string]string {
 	configs := map[string]string{
 		"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "message.timestamp.type": "CreateTime",
 		"message.timestamp.before.max.ms": strconv.Itoa(math.MaxInt64), "message.timestamp.after.max.ms": strconv.Itoa(math.MaxInt64),
-		// What is compressed again may get somewhat larger.
+		// A recompressed batch can be somewhat larger.
 		"max.message.bytes": strconv.FormatInt(min(max(2*usual, largest+largest/2), 64<<20), 10),
 	}
 	return configs
 }
 
-// createTopic makes a topic, unless an earlier run has.
+// createTopic creates and marks a topic, unless an earlier run has done so.
 func (r *restorer) createTopic(ctx context.Context, t *archive.Topic) error {
 	if r.created(*t) {
 		return nil
@@ -260,7 +260,7 @@ func (r *restorer) commit(ctx context.Context, group string, offsets kadm.Offset
 	})
 }
 
-// configure gives a topic that is filled its own configurations.
+// configure replaces the temporary configs of a restored topic with its own.
 func (r *restorer) configure(ctx context.Context, t *archive.Topic) error {
 	r.warnOfRetention(t) // Records may have expired while the topic was filled.
 	var ops []kadm.AlterConfig

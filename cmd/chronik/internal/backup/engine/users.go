@@ -16,11 +16,11 @@ import (
 	"chronik/protocol/text"
 )
 
-// Users are copied with what their cluster keeps of passwords, sealed by it, and rules as they
-// are. A copy without them is still one of all topics: whoever may not see them is told so.
+// A backup holds users with their SCRAM credentials, which the cluster encrypts, and ACLs. Both are
+// optional: if they are unavailable, a backup or restore continues with a warning.
 
-// skipIfUnavailable tells people why something is not copied or restored, and returns err if that is no
-// reason to go on.
+// skipIfUnavailable prints a warning and returns nil if err means that the cluster or the user's
+// permissions rule out users or ACLs. It returns other errors.
 func (c *cluster) skipIfUnavailable(what string, err error) error {
 	for _, e := range []error{kerr.ClusterAuthorizationFailed, kerr.SecurityDisabled, kerr.UnsupportedVersion, kerr.UnacceptableCredential, errNoKeys, cli.ErrNoACLs} {
 		if errors.Is(err, e) {
@@ -92,14 +92,14 @@ func (c *copier) copyAccess(ctx context.Context) error {
 		return fmt.Errorf("users: %w", err)
 	}
 	if c.manifest.ACLs, err = c.acls(ctx); errors.Is(err, cli.ErrNoACLs) {
-		return nil // there is nothing to copy
+		return nil // The cluster has no ACLs to copy.
 	} else if err != nil {
 		err = c.skipIfUnavailable("rules", err)
 	}
 	return err
 }
 
-// secure brings back users that are missing, and rules.
+// restoreAccess restores the missing users and the ACLs.
 func (r *restorer) restoreAccess(ctx context.Context) error {
 	if err := r.addUsers(ctx); err != nil {
 		if err := r.skipIfUnavailable("users", err); err != nil {
@@ -154,7 +154,7 @@ func (r *restorer) addUsers(ctx context.Context) error {
 	return nil
 }
 
-// aclsPerRequest is how many rules are added by one request.
+// aclsPerRequest is the number of ACLs in one CreateACLs request.
 const aclsPerRequest = 1000
 
 func (r *restorer) addACLs(ctx context.Context) error {
@@ -175,7 +175,8 @@ func (r *restorer) addACLs(ctx context.Context) error {
 	return nil
 }
 
-// countUsers returns how many users there are, of whom some log in by several mechanisms.
+// countUsers returns the number of distinct users in a sorted list, which has an entry per
+// mechanism.
 func countUsers(all []archive.User) (n int) {
 	for i := range all {
 		if i == 0 || all[i-1].Name != all[i].Name {

@@ -41,7 +41,7 @@ func (r *reader) begin() io.Reader {
 		return r.in // It returns the error again.
 	case first[0] == byteOrderMark[0]:
 		if mark, err := r.in.Peek(len(byteOrderMark)); err == nil && bytes.Equal(mark, byteOrderMark) {
-			r.in.Discard(len(byteOrderMark)) //nolint:errcheck // it was peeked at
+			r.in.Discard(len(byteOrderMark)) //nolint:errcheck // the bytes are buffered
 		}
 	case first[0] == 0xff || first[0] == 0xfe:
 		if mark, err := r.in.Peek(2); err == nil && mark[0]^mark[1] == 1 {

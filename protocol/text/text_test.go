@@ -96,7 +96,7 @@ func TestPath(t *testing.T) {
 	// What earlier versions have made under such a name is not left behind without a word.
 	require.NoError(t, os.MkdirAll(filepath.Join(work, "~", "data"), 0o755))
 	_, err := text.Path("~/data")
-	require.ErrorContains(t, err, "move it to")
+	require.ErrorContains(t, err, "rename it to")
 	got, err := text.Path("./~/data")
 	require.NoError(t, err)
 	require.Equal(t, "./~/data", got)

@@ -27,10 +27,10 @@ func Word(s string) (string, error) {
 		}
 	}
 	if strings.HasPrefix(word, `"`) || strings.HasSuffix(word, `"`) {
-		return "", fmt.Errorf("%q has a quote at one end only", s)
+		return "", fmt.Errorf("%q has an unmatched quote", s)
 	}
 	if strings.ContainsFunc(word, unicode.IsControl) {
-		return "", fmt.Errorf("%q has a control character, such as a line end, in it", s)
+		return "", fmt.Errorf("%q contains a control character, such as a line break", s)
 	}
 	return word, nil
 }
@@ -181,7 +181,7 @@ func Address(s, defaultPort string) (string, error) {
 		switch strings.ToLower(scheme) {
 		case "http", "tcp", "kafka", "plaintext":
 		default:
-			return "", fmt.Errorf("%q: %s is not spoken there; write HOST:PORT", s, scheme)
+			return "", fmt.Errorf("%q: scheme %s is not supported; write HOST:PORT", s, scheme)
 		}
 		addr, _, _ = strings.Cut(rest, "/")
 	}
@@ -197,7 +197,7 @@ func Address(s, defaultPort string) (string, error) {
 		port = defaultPort
 	}
 	if n, err := strconv.Atoi(port); err == nil && n > math.MaxUint16 {
-		return "", fmt.Errorf("%q: there is no port above %d", s, math.MaxUint16)
+		return "", fmt.Errorf("%q: the port must be at most %d", s, math.MaxUint16)
 	}
 	if strings.Contains(host, ":") {
 		host = "[" + host + "]"
@@ -234,7 +234,7 @@ func Path(s string) (string, error) {
 		path = strings.TrimSuffix(home+"/"+rest, "/")
 	case strings.HasPrefix(first, "~"), strings.Contains(path, "${"), strings.HasPrefix(path, "$"):
 		if _, err := os.Lstat(path); err != nil {
-			return "", fmt.Errorf("%q: of what a shell replaces only ~/ is known here; write the path in full", s)
+			return "", fmt.Errorf("%q: environment variables and ~user are not expanded; write the full path", s)
 		}
 	}
 	if path == s {
@@ -242,7 +242,7 @@ func Path(s string) (string, error) {
 	}
 	// Earlier releases took the name literally and may have left data there.
 	if _, err := os.Lstat(s); err == nil {
-		return "", fmt.Errorf("%q is there under exactly this name, with its blanks, quotes or ~; if it is meant, move it to %q", s, path)
+		return "", fmt.Errorf("%q exists under this literal name, including its spaces, quotes or ~; to use it, rename it to %q", s, path)
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return "", fmt.Errorf("%q: %w", s, err)
 	}

@@ -29,7 +29,7 @@ everything. Any other principal may do what an ACL allows and none denies.
 A resource is topic:NAME, group:NAME, transaction:ID or cluster. An asterisk after a
 name makes it a prefix, and alone it matches all names: quote it for the shell. A user
 is a name from 'chronik user', User:CN=... for a certificate, ANONYMOUS for clients that
-do not authenticate, or * for all of them.`,
+do not authenticate, or * for all principals.`,
 		Example: `  chronik acl add alice write topic:orders
   chronik acl add bob read 'topic:orders*' group:billing
   chronik acl list
@@ -78,14 +78,14 @@ func (f *aclFlags) aclsOf(a []string) ([]authz.ACL, error) {
 func newAdd() *cobra.Command {
 	f := aclFlags{}
 	cmd := &cobra.Command{
-		Use: "add USER OPERATION[,...] RESOURCE...", Short: "Allow a user something, or deny it", Args: cli.Args(cobra.MinimumNArgs(3)),
+		Use: "add USER OPERATION[,...] RESOURCE...", Short: "Add ACLs that allow or deny operations", Args: cli.Args(cobra.MinimumNArgs(3)),
 		Long: `Allow a user operations on resources: read, write, create, delete, alter, describe,
 describe-configs, alter-configs, cluster-action, idempotent-write, or all. Read, write,
 delete and alter each imply describe. A consumer needs read on its topics and its
 group, a producer write on its topics, and on transaction:ID if it uses transactions.
---deny wins over whatever allows.
+A deny ACL takes precedence over any allow ACL.
 
---json prints the rules as an array.`,
+--json prints the added ACLs as an array.`,
 		Example: `  chronik acl add alice read,write topic:orders
   chronik acl add bob read 'topic:orders*' group:billing
   chronik acl add carol all 'topic:*' 'group:*' cluster
@@ -104,9 +104,9 @@ group, a producer write on its topics, and on transaction:ID if it uses transact
 			})
 		},
 	}
-	f.Add(cmd, "print the rules as JSON")
-	cmd.Flags().BoolVar(&f.deny, "deny", false, "deny it, whatever allows it")
-	cmd.Flags().StringVar(&f.host, "host", authz.Wildcard, "only from this IP address, or from a range such as 10.0.0.0/8")
+	f.Add(cmd, "print the ACLs as JSON")
+	cmd.Flags().BoolVar(&f.deny, "deny", false, "add deny ACLs instead of allow ACLs")
+	cmd.Flags().StringVar(&f.host, "host", authz.Wildcard, "apply only to clients at this IP address, or in a range such as 10.0.0.0/8")
 	return cmd
 }
 
@@ -130,21 +130,21 @@ func newRemove() *cobra.Command {
 			if len(a) == 1 || len(a) >= 3 {
 				return nil
 			}
-			return errors.New("a user is expected, alone for all of its ACLs or with an operation and resources")
+			return errors.New("expected USER to remove all its ACLs, or USER OPERATION RESOURCE")
 		}),
 		Long: `Remove ACLs as they were added, or all ACLs of a user. The user keeps the permissions
 that other ACLs grant.
 
---json prints the rules that are gone as an array.`,
+--json prints the removed ACLs as an array.`,
 		Example: `  chronik acl remove bob read group:billing
   chronik acl remove bob delete 'topic:*' --deny
   chronik acl remove bob --yes`,
 		RunE: f.remove,
 	}
-	f.Add(cmd, "print the removed rules as JSON")
+	f.Add(cmd, "print the removed ACLs as JSON")
 	f.AddYes(cmd)
-	cmd.Flags().BoolVar(&f.deny, "deny", false, "the rules are denials")
-	cmd.Flags().StringVar(&f.host, "host", "", "only rules for this address or range (default: any)")
+	cmd.Flags().BoolVar(&f.deny, "deny", false, "remove deny ACLs instead of allow ACLs")
+	cmd.Flags().StringVar(&f.host, "host", "", "remove only ACLs for this address or range (default: any)")
 	return cmd
 }
 
@@ -163,7 +163,7 @@ func (f *aclFlags) remove(cmd *cobra.Command, a []string) error {
 		req.Filters = append(req.Filters, one)
 	}
 	if len(a) == 1 {
-		if err := f.ConfirmDelete(cmd, "all rules of "+a[0], "all rules of "+a[0]); err != nil {
+		if err := f.ConfirmDelete(cmd, "all ACLs of "+a[0], "all ACLs of "+a[0]); err != nil {
 			return err
 		}
 		filter(&authz.ACL{Type: 1, Pattern: 1, Principal: principalOf(a[0]), Operation: 1, Permission: 1}) // any
@@ -193,7 +193,7 @@ func (f *aclFlags) remove(cmd *cobra.Command, a []string) error {
 			}
 		}
 		if len(gone) == 0 {
-			return fmt.Errorf("there is no such rule; see 'chronik acl list %s'", a[0])
+			return fmt.Errorf("no ACL matches; see 'chronik acl list %s'", a[0])
 		}
 		return f.print(cmd, "removed", gone)
 	})
@@ -204,8 +204,8 @@ func newList() *cobra.Command {
 	var about string
 	cmd := &cobra.Command{
 		Use: "list [USER]", Short: "List ACLs", Aliases: []string{"ls"}, Args: cli.Args(cobra.MaximumNArgs(1)),
-		Long: `List all rules, or those of a user. --resource lists those that hold for a resource,
-also if they name what its name begins with.
+		Long: `List all ACLs, or those of one principal. --resource lists the ACLs that apply to a
+resource, including prefixed and wildcard ones.
 
 --json prints an array of objects with principal, permission, operation, resource and
 host.`,
@@ -235,8 +235,8 @@ host.`,
 			})
 		},
 	}
-	f.Add(cmd, "print the rules as JSON")
-	cmd.Flags().StringVar(&about, "resource", "", "only rules for this resource, such as topic:orders")
+	f.Add(cmd, "print the ACLs as JSON")
+	cmd.Flags().StringVar(&about, "resource", "", "list only ACLs that apply to this resource, such as topic:orders")
 	return cmd
 }
 

@@ -33,7 +33,7 @@ func newExplain() *cobra.Command {
 		Long: `Show whether a user may do something, and which ACL decides. The operation is not
 attempted: the command reads the ACLs and the access policy and evaluates them.
 
---json prints an object with allowed, reason and rule, which is null if none decides.`,
+--json prints an object with allowed, reason and rule (the deciding ACL, or null).`,
 		Example: "  chronik acl explain bob read topic:orders-eu\n  chronik acl explain bob write topic:orders --host 10.1.2.3",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			r, err := parseResource(a[2])
@@ -41,7 +41,7 @@ attempted: the command reads the ACLs and the access policy and evaluates them.
 				return err
 			}
 			if r.pattern == kmsg.ACLResourcePatternTypePrefixed || r.name == authz.Wildcard {
-				return cli.Usagef("resource %q stands for several: name one", a[2])
+				return cli.Usagef("resource %q is a pattern: give a single resource", a[2])
 			}
 			op, err := parseOperation(a[1], r.kind)
 			if err != nil {
@@ -50,7 +50,7 @@ attempted: the command reads the ACLs and the access policy and evaluates them.
 			client := authz.Client{User: strings.TrimPrefix(a[0], authz.UserType)}
 			if host != "" {
 				if client.Host, err = netip.ParseAddr(host); err != nil {
-					return cli.Usagef("--host %q is no address", host)
+					return cli.Usagef("--host %q is not an IP address", host)
 				}
 				client.Host = client.Host.Unmap().WithZone("")
 			}
@@ -159,11 +159,11 @@ func (f *outputFlags) printDecision(cmd *cobra.Command, a []string, d explanatio
 	case authz.SuperUser:
 		info.Reason = a[0] + " is a super user"
 	case authz.Denied, authz.AllowedBy:
-		info.Reason = "by the rule: " + info.Rule.String()
+		info.Reason = "by the ACL: " + info.Rule.String()
 	case authz.NotCovered:
-		info.Reason = "there is no rule for " + a[2]
+		info.Reason = "there is no ACL for " + a[2]
 	default:
-		info.Reason = "no rule for " + a[2] + " allows it"
+		info.Reason = "no ACL for " + a[2] + " allows it"
 	}
 	if len(d.exempt) > 0 {
 		info.Allowed, info.Rule = true, nil

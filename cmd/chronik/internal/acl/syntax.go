@@ -31,11 +31,11 @@ func parseResource(s string) (r resource, err error) {
 	r.pattern = kmsg.ACLResourcePatternTypeLiteral
 	switch {
 	case r.kind == 0 && named:
-		return r, cli.Usagef("resource %q: there is no type %q, only %s", s, word, strings.Join(authz.TypeWords[:], ", "))
+		return r, cli.Usagef("resource %q: unknown type %q; use one of %s", s, word, strings.Join(authz.TypeWords[:], ", "))
 	case r.kind == kmsg.ACLResourceTypeCluster && (name == "" || name == authz.ClusterName):
 		r.name = authz.ClusterName
 	case r.kind == kmsg.ACLResourceTypeCluster:
-		return r, cli.Usagef("resource %q: there is one cluster, write cluster", s)
+		return r, cli.Usagef("resource %q: the cluster takes no name; write cluster", s)
 	case name == "":
 		return r, cli.Usagef("resource %q is not TYPE:NAME, such as topic:orders", s)
 	case name != authz.Wildcard && strings.HasSuffix(name, authz.Wildcard):
@@ -70,7 +70,7 @@ func parseOperation(s string, kind kmsg.ACLResourceType) (kmsg.ACLOperation, err
 	word := strings.ReplaceAll(strings.ToLower(s), "_", "-")
 	at := slices.Index(operationNames(), word)
 	if at < 0 {
-		err := fmt.Errorf("there is no operation %q", s)
+		err := fmt.Errorf("unknown operation %q", s)
 		if near := text.Nearest(word, operationNames()); near != "" {
 			err = fmt.Errorf("%w, did you mean %q?", err, near)
 		}
@@ -84,7 +84,7 @@ func parseOperation(s string, kind kmsg.ACLResourceType) (kmsg.ACLOperation, err
 				known = append(known, authz.OperationText(op))
 			}
 		}
-		return 0, cli.Usagef("%s has no meaning for %s; there are %s, all", word, resource{kind: kind, name: "NAME"}, strings.Join(known, ", "))
+		return 0, cli.Usagef("%s does not apply to %s; use one of %s, all", word, resource{kind: kind, name: "NAME"}, strings.Join(known, ", "))
 	}
 	return op, nil
 }

@@ -38,15 +38,17 @@ Each run adds a backup to DIR and copies only new records; compacted topics are
 copied in full. An interrupted run leaves earlier backups intact, and the next
 run resumes it.
 
-A backup of all topics also holds the ACLs and users, if you may describe them.
+A backup of all topics holds only the topics and groups that you may describe: brokers
+do not list the others. The command warns if it detects that topics may be missing.
+It also holds the ACLs and users, if you may describe them.
 Credentials are encrypted with the cluster's bundle.
 
 --json prints an object with name, topics, partitions, groups, records, bytes,
-new_bytes, removed, users and rules.`,
+new_bytes, removed, users and rules (the number of ACLs).`,
 		Example: `  chronik backup /backup/chronik                   all topics
-  chronik backup /backup/chronik --keep 30         and removes copies but for the last 30
+  chronik backup /backup/chronik --keep 30         keep only the newest 30 backups
   chronik backup /backup/orders --topic orders
-  chronik backup /backup/chronik --check           reads all copies: are they as they were written?
+  chronik backup /backup/chronik --check           verify the checksums of all backups
   chronik backup /backup/chronik --list`,
 		Args: cli.OneArg("directory"),
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -62,12 +64,12 @@ new_bytes, removed, users and rules.`,
 			return f.run(cmd, a[0])
 		},
 	}
-	f.Add(cmd, "print what was copied as JSON")
+	f.Add(cmd, "print the summary as JSON")
 	fl := cmd.Flags()
 	fl.StringSliceVarP(&f.topics, "topic", "t", nil, "only these topics")
-	fl.IntVar(&f.keep, "keep", 0, "remove the oldest copies and keep so many (default: all)")
-	fl.BoolVar(&f.check, "check", false, "copy nothing, but read all copies and compare them with their checksums")
-	fl.BoolVar(&f.list, "list", false, "copy nothing, but list the copies")
+	fl.IntVar(&f.keep, "keep", 0, "keep this many backups and remove older ones (default: all)")
+	fl.BoolVar(&f.check, "check", false, "verify the checksums of all backups in DIR instead of making one")
+	fl.BoolVar(&f.list, "list", false, "list the backups in DIR instead of making one")
 	cmd.MarkFlagsMutuallyExclusive("check", "list", "keep")
 	return cmd
 }
@@ -87,7 +89,7 @@ func (f *backupFlags) run(cmd *cobra.Command, dir string) error {
 	if f.JSON {
 		return cli.PrintJSON(cmd.OutOrStdout(), s)
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "copied %s as %s: %s of it new\n", s.Contents(), s.Name, cli.BytesText(s.NewBytes))
+	fmt.Fprintf(cmd.OutOrStdout(), "created backup %s: %s (%s new)\n", s.Name, s.Contents(), cli.BytesText(s.NewBytes))
 	if s.Removed > 0 {
 		fmt.Fprintf(cmd.OutOrStdout(), "removed %s\n", cli.Count(s.Removed, "older backup"))
 	}
@@ -102,7 +104,7 @@ func (f *backupFlags) runList(cmd *cobra.Command, dir string) error {
 	if f.JSON {
 		return cli.PrintJSON(cmd.OutOrStdout(), all)
 	}
-	w := cli.NewTable(cmd.OutOrStdout(), "copy", "topics", "groups", "records", "bytes")
+	w := cli.NewTable(cmd.OutOrStdout(), "backup", "topics", "groups", "records", "bytes")
 	for _, s := range all {
 		w.AppendRow(table.Row{s.Name, s.Topics, s.Groups, s.Records, cli.BytesText(s.Bytes)})
 	}
@@ -117,7 +119,7 @@ func (f *backupFlags) runCheck(cmd *cobra.Command, dir string) error {
 	if err != nil {
 		return interruptedOr(ctx, err)
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s whole, %s read\n", cli.Count(n, "backup"), cli.BytesText(bytes))
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s intact, %s read\n", cli.Count(n, "backup"), cli.BytesText(bytes))
 	return err
 }
 

@@ -38,22 +38,22 @@ The command warns before it writes if retention.ms or retention.bytes will delet
 records. --keep-expired sets those limits to -1 in the affected topics.
 
 --json prints an object with name, topics, partitions, groups, records, bytes, users
-and rules, and renumbered, the partitions in which records have other offsets than
-before.`,
+and rules (the number of ACLs), and renumbered, the number of partitions whose
+offsets changed.`,
 		Example: `  chronik restore /backup/chronik
-  chronik restore /backup/chronik --topic orders --prefix restored-   beside the one that is there
-  chronik restore /backup/chronik --copy 2026-12-24T02-00-00Z         an earlier one
+  chronik restore /backup/chronik --topic orders --prefix restored-   next to the existing topic
+  chronik restore /backup/chronik --copy 2026-12-24T02-00-00Z         an earlier backup
   chronik restore /backup/chronik --keep-expired                      also records beyond retention
   chronik restore /backup/chronik --dry-run`,
 		Args: cli.OneArg("directory"),
 		RunE: func(cmd *cobra.Command, a []string) error { return f.run(cmd, a[0]) },
 	}
-	f.Add(cmd, "print what was restored as JSON")
+	f.Add(cmd, "print the summary as JSON")
 	fl := cmd.Flags()
-	fl.StringVar(&f.opts.Name, "copy", "", "which copy, as 'chronik backup DIR --list' names it (default: the latest)")
+	fl.StringVar(&f.opts.Name, "copy", "", "`name` of the backup, as listed by 'chronik backup DIR --list' (default: the latest)")
 	fl.StringSliceVarP(&f.opts.Topics, "topic", "t", nil, "only these topics")
-	fl.StringVar(&f.opts.Prefix, "prefix", "", "put this before the names of topics and groups")
-	fl.BoolVar(&f.opts.DryRun, "dry-run", false, "restore nothing, only show what would be")
+	fl.StringVar(&f.opts.Prefix, "prefix", "", "prefix for the names of restored topics and groups; users and ACLs are then not restored")
+	fl.BoolVar(&f.opts.DryRun, "dry-run", false, "verify the backup and show what would be restored")
 	fl.BoolVar(&f.opts.KeepExpired, "keep-expired", false, "turn retention off in topics where it would delete restored records")
 	return cmd
 }
@@ -81,12 +81,12 @@ func (f *restoreFlags) run(cmd *cobra.Command, dir string) error {
 	}
 	s := engine.Summary{Topics: r.Topics, Groups: r.Groups, Records: r.Records, Bytes: r.Bytes, Users: r.Users, ACLs: r.ACLs}
 	if f.opts.DryRun {
-		_, err := fmt.Fprintf(out, "copy %s is sound and would bring back %s\n", r.Name, s.Contents())
+		_, err := fmt.Fprintf(out, "backup %s is intact and would restore %s\n", r.Name, s.Contents())
 		return err
 	}
-	fmt.Fprintf(out, "restored from copy %s: %s\n", r.Name, s.Contents())
+	fmt.Fprintf(out, "restored from backup %s: %s\n", r.Name, s.Contents())
 	if r.Renumbered > 0 {
-		fmt.Fprintf(out, "in %s records have other offsets than before; the groups go on at the same records\n", cli.Count(r.Renumbered, "partition"))
+		fmt.Fprintf(out, "offsets changed in %s; groups resume at the same records\n", cli.Count(r.Renumbered, "partition"))
 	}
 	return nil
 }

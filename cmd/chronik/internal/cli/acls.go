@@ -12,6 +12,7 @@ import (
 	"chronik/cluster/authz"
 )
 
+// ErrNoACLs is the error for ACL requests to a cluster without an authorizer.
 var ErrNoACLs = errors.New("the cluster does not enforce ACLs: start a node with --super-users, or see 'chronik acl policy set --help'")
 
 // ACLError returns the error for a broker's response about ACLs, or nil.

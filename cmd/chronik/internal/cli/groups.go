@@ -32,13 +32,14 @@ func OffsetsBefore(ctx context.Context, a *kadm.Client, group string) (kadm.Offs
 	return offsets, nil
 }
 
+// CommitAll commits offsets for a group without members. It fails if any commit fails.
 func CommitAll(ctx context.Context, a *kadm.Client, group string, offsets kadm.Offsets) error {
 	res, err := RetryDial(ctx, func() (kadm.OffsetResponses, error) { return a.CommitOffsets(ctx, group, offsets) })
 	if err == nil {
 		err = res.Error()
 	}
 	if errors.Is(err, kerr.UnknownMemberID) {
-		return fmt.Errorf("group %q has members meanwhile: stop them first", group)
+		return fmt.Errorf("group %q has gained members: stop them first", group)
 	}
 	if err != nil {
 		return GroupError(group, Denied(err, OnGroup(ToRead, group), OnTopic(ToRead, offsets.TopicsSet().Topics()...)))

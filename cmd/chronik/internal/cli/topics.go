@@ -34,12 +34,14 @@ type PartitionKey struct {
 	Partition int32
 }
 
+// String returns the partition as TOPIC-N.
 func (p PartitionKey) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
 
+// Listed returns a partition's offset from a ListOffsets result, or its error.
 func Listed(offsets kadm.ListedOffsets, topic string, partition int32) (int64, error) {
 	o, ok := offsets.Lookup(topic, partition)
 	if !ok {
-		return 0, errors.New("the broker did not tell its offsets")
+		return 0, errors.New("the broker's response has no offset for the partition")
 	}
 	return o.Offset, KafkaError(Denied(o.Err, OnTopic(ToRead, topic)), "")
 }
@@ -59,7 +61,7 @@ func TopicError(name string, err error, message string) error {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return fmt.Errorf("topic %q does not exist", name)
 	case errors.Is(err, kerr.TopicAlreadyExists):
-		return fmt.Errorf("topic %q exists already", name)
+		return fmt.Errorf("topic %q already exists", name)
 	}
 	return fmt.Errorf("topic %q: %w", name, KafkaError(err, message))
 }
@@ -92,7 +94,7 @@ func topicConfigValue(key, value string) (string, error) {
 	case strings.HasSuffix(key, ".ms"):
 		d, err := text.Duration(word)
 		if err != nil {
-			return "", fmt.Errorf("%w, and not a number of milliseconds", err)
+			return "", fmt.Errorf("%w, or a number of milliseconds", err)
 		}
 		if d%time.Millisecond != 0 {
 			return "", fmt.Errorf("%q is not a whole number of milliseconds", value)

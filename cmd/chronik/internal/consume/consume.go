@@ -33,30 +33,31 @@ func Command() *cobra.Command {
 	var f consumeFlags
 	cmd := &cobra.Command{
 		Use: "consume TOPIC...", Short: "Print records", GroupID: cli.GroupClient,
-		Long: `Print the records of topics: their values, one per line, or what --format or
---json say. Without other flags the records that arrive from now on are printed
-until Ctrl-C; with --until-end those that are there now. --until-offset and
---until-time end before that record in each partition.
+		Long: `Print the records of topics, by default one value per line. Without flags, the command
+prints new records until Ctrl-C. --until-end prints the existing records and exits.
+--until-offset and --until-time stop before that record in each partition.
 
-A name with * for any text or ? for any character stands for all topics that it
-fits, also for those that come later. A topic that is not there yet is waited for
-and read from its beginning, except with --until-end.
+` + position.TimeHelp + `
 
-With --group the group's committed offsets say where to begin; the flags for the
-beginning count for partitions where it has not committed. What was printed is
-committed, at the end as well, and the group is left. Without --group the
-partitions that the topic has at the start are read.
+A topic name may contain * for any text and ? for one character. Such a pattern also
+matches topics that are created later. The command waits for a topic that does not exist
+and reads it from the beginning; with --until-end, a missing topic is an error.
 
-On a terminal control characters are shown, not obeyed; files and pipes get every byte.
+With --group, reading resumes at the group's committed offsets, and the start flags apply
+only to partitions without one. The command commits what it has printed and leaves the
+group on exit. Without --group, it reads the partitions that the topic has at the start.
+
+Control characters are escaped on a terminal. Files and pipes receive the exact bytes.
 
 --json prints one object per line with topic, partition, offset, timestamp (RFC
 3339, UTC, null if the record has none), key, value (null if absent) and headers
 (an array of key, value). Bytes that are not UTF-8 are base64, marked by a field
-key_encoding or value_encoding that says "base64".
+key_encoding or value_encoding with the value "base64".
 
 --format takes a layout with %t topic, %p partition, %o offset, %k key, %v value,
 %d timestamp in milliseconds or %d{go#2006-01-02 15:04:05#}, %h{ %k=%v } headers,
-%K and %V lengths, %% and the escapes \t \n \xNN. It ends no lines by itself.`,
+%K and %V lengths, %% and the escapes \t \n \xNN. It does not add a newline.
+--format json is the same as --json.`,
 		Example: `  chronik consume orders --from-beginning --until-end
   chronik consume orders --from-time 10m --json | jq -r .value
   chronik consume orders --offset -5 --until-end --format '%p:%o %k=%v\n'
@@ -74,15 +75,15 @@ key_encoding or value_encoding that says "base64".
 	fl := cmd.Flags()
 	fl.BoolVarP(&f.FromBeginning, "from-beginning", "B", false, "start at the first record")
 	fl.StringVarP(&f.Offset, "offset", "o", "", "start at this `offset`; -N is N records before the end, and beginning and end also work")
-	fl.StringVarP(&f.FromTime, "from-time", "t", "", "start at a time: RFC 3339, or a duration ago such as 10m")
+	fl.StringVarP(&f.FromTime, "from-time", "t", "", "start at this `time`, such as 2026-01-31T08:00:00Z, or 10m for ten minutes ago")
 	fl.Int32SliceVarP(&f.partitions, "partition", "p", nil, "read only these partitions")
-	fl.BoolVarP(&f.untilEnd, "until-end", "e", false, "stop at the end that the topic has now; start at the beginning unless told otherwise")
-	fl.Int64Var(&f.untilOffset, "until-offset", 0, "stop before this offset; -N stops N records before the end; start as with --until-end")
-	fl.StringVar(&f.untilTime, "until-time", "", "stop before the first record of this time, given as for --from-time; start as with --until-end")
+	fl.BoolVarP(&f.untilEnd, "until-end", "e", false, "stop at the topic's current end; starts at the beginning by default")
+	fl.Int64Var(&f.untilOffset, "until-offset", 0, "stop before this offset; -N is N records before the end; starts at the beginning by default")
+	fl.StringVar(&f.untilTime, "until-time", "", "stop before the first record at or after this `time`; starts at the beginning by default")
 	fl.Int64VarP(&f.maxMessages, "max-messages", "n", 0, "stop after this many records")
-	fl.StringVarP(&f.group, "group", "g", "", "read as a member of this group and commit")
-	fl.StringVarP(&f.format, "format", "f", `%v\n`, "layout of a record")
-	fl.BoolVar(&f.readCommitted, "read-committed", false, "leave out records of open and aborted transactions")
+	fl.StringVarP(&f.group, "group", "g", "", "join this consumer group and commit offsets")
+	fl.StringVarP(&f.format, "format", "f", `%v\n`, "`layout` of each record, or json")
+	fl.BoolVar(&f.readCommitted, "read-committed", false, "skip records of open and aborted transactions")
 	return cmd
 }
 
@@ -106,7 +107,7 @@ func (f *consumeFlags) check(cmd *cobra.Command) error {
 	case starts > 1:
 		return cli.Usagef("only one of --from-beginning, --offset and --from-time can be given")
 	case f.group != "" && (f.HasOffset || len(f.partitions) > 0):
-		return cli.Usagef("--group cannot be used with --offset or --partition: the group decides both")
+		return cli.Usagef("--group cannot be used with --offset or --partition: the group's assignment and offsets apply")
 	case f.JSON && cmd.Flags().Changed("format"):
 		return cli.Usagef("only one of --json and --format can be given")
 	case f.maxMessages < 0 || cmd.Flags().Changed("max-messages") && f.maxMessages == 0:
@@ -176,7 +177,7 @@ func (f *consumeFlags) quiet(err error) error {
 	case isBrokenPipe(err):
 		return nil
 	case errors.Is(err, context.Canceled) && f.bounded():
-		return errors.New("interrupted before the end that is asked for")
+		return errors.New("interrupted before the requested end")
 	case errors.Is(err, context.Canceled):
 		return nil
 	}
@@ -194,7 +195,7 @@ func (f *consumeFlags) endAt(now time.Time) (position.Point, error) {
 	case f.untilTime != "":
 		t, err := position.ParseTime("--until-time", f.untilTime, now)
 		if err == nil && t.After(now) {
-			err = cli.Usagef("--until-time %q is still to come: 'timeout 10m chronik consume ...' stops after a while", f.untilTime)
+			err = cli.Usagef("--until-time %q is in the future; to read for a limited time, use 'timeout 10m chronik consume ...'", f.untilTime)
 		}
 		return position.Point{Kind: position.AtTime, Milli: t.UnixMilli()}, err
 	}

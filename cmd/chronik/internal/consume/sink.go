@@ -78,6 +78,7 @@ type Header struct {
 	ValueEncoding string  `json:"value_encoding,omitempty"`
 }
 
+// RecordOf converts a record for JSON output.
 func RecordOf(r *kgo.Record) Record {
 	info := Record{
 		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset,

@@ -44,7 +44,7 @@ func (r *reader) next(ctx context.Context, c *kgo.Client, most int) (kgo.Fetches
 			return nil, ctx.Err()
 		default:
 			if failures++; failures == stallsMax {
-				return nil, fmt.Errorf("no records come before the end: %w", err)
+				return nil, fmt.Errorf("reading stalled before the requested end: %w", err)
 			}
 		}
 	}

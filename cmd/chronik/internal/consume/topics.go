@@ -49,7 +49,7 @@ func chooseTopics(args []string) (topicChoice, error) {
 		at := strings.IndexFunc(arg, func(r rune) bool { return !legal(r) && r != '*' && r != '?' })
 		switch {
 		case at >= 0:
-			return c, cli.Usagef("%q is neither a topic's name nor a pattern: those know * for any text and ? for one character", arg)
+			return c, cli.Usagef("%q is not a topic name or pattern; patterns support only * and ?", arg)
 		case strings.ContainsAny(arg, "*?"):
 			c.patterns = append(c.patterns, arg)
 		case !slices.Contains(c.names, arg):
@@ -66,7 +66,7 @@ func (c topicChoice) String() string {
 		all = append(all, fmt.Sprintf("topic %q", name))
 	}
 	for _, pattern := range c.patterns {
-		all = append(all, fmt.Sprintf("a topic like %q", pattern))
+		all = append(all, fmt.Sprintf("a topic matching %q", pattern))
 	}
 	return strings.Join(all, ", ")
 }

@@ -15,8 +15,8 @@ import (
 func Command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "dump", Short: "Print the files of a data directory", GroupID: cli.GroupNode,
-		Long: `Print the files of a data directory. Dumping only reads; it needs no running
-broker and may be used beside one.`,
+		Long: `Print the files of a data directory. The commands only read, and work whether or not
+the node is running.`,
 		Example: `  chronik dump wal --data-dir ./chronik-data
   chronik dump segment chronik-data/replicas/s3/r1/p7/00000000000000000000.log`,
 		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,

@@ -18,10 +18,10 @@ func newSegment() *cobra.Command {
 	var asJSON, records bool
 	cmd := &cobra.Command{
 		Use: "segment FILE", Short: "Print the record batches of a segment",
-		Long: `Print the record batches of a segment, with --records their records, too. FILE is
-its .log file (Kafka's format), or its .kept file, which says where in files of the
-write-ahead log the batches are: those must be beside it. The exit code is 1 if a
-batch does not match its checksum or the file does not end with a whole batch.
+		Long: `Print the record batches of a segment; --records adds their records. FILE is the
+segment's .log file (Kafka's format) or its .kept file. A .kept file refers to batches in
+write-ahead log files, which must be in the same directory. The exit code is 1 if a
+checksum does not match or the last batch is incomplete.
 
 --json prints one object per batch and line with position, bytes, base_offset,
 last_offset, records, leader_epoch, base_timestamp, max_timestamp (RFC 3339),

@@ -21,21 +21,21 @@ func newWAL() *cobra.Command {
 	var asJSON, entries bool
 	cmd := &cobra.Command{
 		Use: "wal [DIR]", Short: "Print the records of a write-ahead log",
-		Long: `Print every record of a node's write-ahead log, oldest file first, and where the
-records of each file end. DIR is the log's own directory; --data-dir names the
-node's instead. Records that do not count (cut tails, released files) are shown,
-too. Beside a running node the last record may look damaged.
+		Long: `Print every record of a node's write-ahead log, oldest file first, and the end of each
+file. Give the log's directory as DIR, or the node's as --data-dir. Obsolete records
+(truncated tails, released files) are included. While the node is running, the last
+record may appear corrupt.
 
 --json prints one object per line with file, offset, bytes, lsn, kind and, where
 the record has them, synced, shard, replica, term, vote, commit, snapshot,
 bootstrap, first_index, last_index, entries (index, term, bytes, command), link
 (prev_file, prev_end, oldest_file). Kind "end" is where a file's records end,
-"unused" a file without any; damage says what is there instead of a record.
+"unused" a file without any; damage describes bytes that are not a valid record.
 
 --entries and --json decode the commands inside the entries. A command of the
 metadata shard has kind, origin, id and fields; one of another shard has run, seq,
 time and its items in order. Items name partitions by id and have no offsets:
-those are given when an entry is applied. Entries without a command are Raft's
+those are assigned when an entry is applied. Entries without a command are Raft's
 own. A command that cannot be decoded has an error instead.`,
 		Example: `  chronik dump wal --data-dir ./chronik-data
   chronik dump wal ./chronik-data/wal --entries

@@ -47,6 +47,6 @@ func TestACLPolicyCommands(t *testing.T) {
 
 	acl("add", "ANONYMOUS", "create", "cluster")
 	acl("add", "ANONYMOUS", "describe", "topic:t")
-	require.Contains(t, acl("explain", "ANONYMOUS", "create", "topic:t"), "allowed: by the rule: allow User:ANONYMOUS create cluster")
+	require.Contains(t, acl("explain", "ANONYMOUS", "create", "topic:t"), "allowed: by the ACL: allow User:ANONYMOUS create cluster")
 	n.chronik(t, "", create...).ok(t)
 }

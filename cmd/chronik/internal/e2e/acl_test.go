@@ -36,21 +36,21 @@ func TestACLCommands(t *testing.T) {
 	n.chronik(t, "", as("bob", "consume", "orders-eu", "--until-end")...).fails(t, cli.ExitFailure, "TOPIC_AUTHORIZATION_FAILED")
 
 	require.Contains(t, n.chronik(t, "", admin("acl", "explain", "bob", "read", "topic:orders-eu")...).ok(t).out,
-		"denied: there is no rule for topic:orders-eu\nTo allow it: chronik acl add bob read topic:orders-eu\n")
+		"denied: there is no ACL for topic:orders-eu\nTo allow it: chronik acl add bob read topic:orders-eu\n")
 	require.Equal(t, "added: allow User:bob read topic:orders*\nadded: allow User:bob read group:billing\n",
 		n.chronik(t, "", admin("acl", "add", "bob", "read", "topic:orders*", "group:billing")...).ok(t).out)
 	require.Equal(t, "a\n", n.chronik(t, "", as("bob", "consume", "orders-eu", "--until-end", "--from-beginning")...).ok(t).out)
-	require.Equal(t, "allowed: by the rule: allow User:bob read topic:orders*\n",
+	require.Equal(t, "allowed: by the ACL: allow User:bob read topic:orders*\n",
 		n.chronik(t, "", admin("acl", "explain", "bob", "describe", "topic:orders-eu")...).ok(t).out)
 	require.Contains(t, n.chronik(t, "", admin("acl", "explain", "admin", "alter", "cluster")...).ok(t).out, "admin is a super user")
 	n.chronik(t, "", admin("acl", "add", "*", "read", "topic:orders-eu", "--deny", "--host", "127.0.0.0/8")...).ok(t)
 	d := into[acl.DecisionInfo](t, n.chronik(t, "", admin("acl", "explain", "bob", "read", "topic:orders-eu", "--host", "127.0.0.1", "--json")...))
-	require.Equal(t, acl.DecisionInfo{Allowed: false, Reason: "by the rule: deny User:* read topic:orders-eu from 127.0.0.0/8", Rule: &acl.Info{Principal: "User:*", Permission: "deny", Operation: "read", Resource: "topic:orders-eu", Host: "127.0.0.0/8"}}, d)
+	require.Equal(t, acl.DecisionInfo{Allowed: false, Reason: "by the ACL: deny User:* read topic:orders-eu from 127.0.0.0/8", Rule: &acl.Info{Principal: "User:*", Permission: "deny", Operation: "read", Resource: "topic:orders-eu", Host: "127.0.0.0/8"}}, d)
 
 	require.Len(t, into[[]acl.Info](t, n.chronik(t, "", admin("acl", "list", "--json")...)), 3)
 	require.Len(t, into[[]acl.Info](t, n.chronik(t, "", admin("acl", "list", "bob", "--json")...)), 2)
 	require.Len(t, into[[]acl.Info](t, n.chronik(t, "", admin("acl", "list", "--resource", "topic:orders-eu", "--json")...)), 2)
-	n.chronik(t, "", admin("acl", "remove", "bob", "write", "topic:orders*")...).fails(t, cli.ExitFailure, "there is no such rule")
+	n.chronik(t, "", admin("acl", "remove", "bob", "write", "topic:orders*")...).fails(t, cli.ExitFailure, "no ACL matches")
 	n.chronik(t, "", admin("acl", "remove", "*", "read", "topic:orders-eu", "--deny")...).ok(t)
 	n.chronik(t, "", admin("acl", "remove", "bob")...).fails(t, cli.ExitUsage, "needs --yes")
 	require.Len(t, into[[]acl.Info](t, n.chronik(t, "", admin("acl", "remove", "bob", "--yes", "--json")...)), 2)

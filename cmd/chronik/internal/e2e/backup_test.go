@@ -78,7 +78,7 @@ func TestRestoreBringsBackWhatBackupCopied(t *testing.T) {
 
 	copied := into[engine.Summary](t, run("backup", dir, "--json").ok(t))
 	require.Equal(t, []int{1, 2, 1, 5}, []int{copied.Topics, copied.Partitions, copied.Groups, int(copied.Records)})
-	run("restore", dir).fails(t, cli.ExitFailure, "topic is there already: orders")
+	run("restore", dir).fails(t, cli.ExitFailure, "topic already exists: orders")
 	run("restore", dir, "--prefix", "dry-", "--dry-run").ok(t)
 	require.Equal(t, engine.Restored{Name: copied.Name, Topics: 1, Partitions: 2, Groups: 1, Records: 5, Bytes: copied.Bytes, Renumbered: 1, Users: 0, ACLs: 0}, into[engine.Restored](t, run("restore", dir, "--prefix", "r-", "--json").ok(t)))
 
@@ -206,7 +206,7 @@ func TestRestoreGoesOn(t *testing.T) {
 	require.EqualValues(t, 2, offsets.Offsets()["x-t"][0].At)
 
 	begin("y-", "somebody else's")
-	run("restore", dir, "--prefix", "y-").fails(t, cli.ExitFailure, `somebody else writes to topic "y-t"`)
+	run("restore", dir, "--prefix", "y-").fails(t, cli.ExitFailure, `another client wrote to topic "y-t"`)
 }
 
 // Goal: nothing is restored from a damaged copy, and the command that checks copies names it.
@@ -214,15 +214,15 @@ func TestDamagedCopiesAreNotRestored(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	_, a, run := ownNode(t)
-	run("restore", dir).fails(t, cli.ExitFailure, "has no whole copy")
-	run("restore", filepath.Join(dir, "nowhere")).fails(t, cli.ExitFailure, "there is no directory")
+	run("restore", dir).fails(t, cli.ExitFailure, "has no complete backup")
+	run("restore", filepath.Join(dir, "nowhere")).fails(t, cli.ExitFailure, "nowhere does not exist")
 	file := gappy(t, dir)
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	text[len(text)-3] ^= 1
 	require.NoError(t, os.WriteFile(file, text, 0o600))
-	run("restore", dir).fails(t, cli.ExitFailure, "is damaged: its checksum is wrong")
-	run("backup", dir, "--check").fails(t, cli.ExitFailure, "1 of 1 copies are damaged")
+	run("restore", dir).fails(t, cli.ExitFailure, "is corrupt: checksum mismatch")
+	run("backup", dir, "--check").fails(t, cli.ExitFailure, "1 of 1 backups are corrupt")
 	topics, err := a.ListTopics(context.Background())
 	require.NoError(t, err)
 	require.Empty(t, topics.Names())

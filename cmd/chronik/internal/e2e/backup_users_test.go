@@ -47,7 +47,7 @@ func TestBackupBringsUsersAndRules(t *testing.T) {
 	// alice may copy topics. What else the cluster has is not for her.
 	partly := as("alice", "geheim", "backup", filepath.Join(t.TempDir(), "partly"), "--json").ok(t)
 	require.Contains(t, partly.err, "without users: ")
-	require.Contains(t, partly.err, "without rules: ")
+	require.Contains(t, partly.err, "without ACLs: ")
 	require.Zero(t, into[engine.Summary](t, partly).Users)
 
 	require.NotContains(t, partly.err, "lacks DESCRIBE on topic:")

@@ -87,7 +87,7 @@ func TestConsumeBeginningAndEnd(t *testing.T) {
 	chronik(t, "", "consume", "t", "-p", "0", "-o", "11").fails(t, cli.ExitFailure, "t-0: offset 11 is out of range: the log holds offsets from 0 up to, not including, 10")
 	chronik(t, "", "consume", "t", "-p", "2").fails(t, cli.ExitFailure, `topic "t" has no partition 2: it has 2 partitions`)
 	chronik(t, "", "consume", "nope", "-e").fails(t, cli.ExitFailure, `topic "nope" does not exist`)
-	chronik(t, "", "consume", "t", "x*", "-e").fails(t, cli.ExitFailure, `a topic like "x*" does not exist`)
+	chronik(t, "", "consume", "t", "x*", "-e").fails(t, cli.ExitFailure, `a topic matching "x*" does not exist`)
 }
 
 func TestConsumeFormat(t *testing.T) {
@@ -274,14 +274,14 @@ func TestConsumeUntilEndOfGoneBroker(t *testing.T) {
 	<-asked
 	interrupt()
 	require.Equal(t, cli.ExitFailure, <-ended)
-	require.Contains(t, errOut.String(), "interrupted before the end")
+	require.Contains(t, errOut.String(), "interrupted before the requested end")
 
 	ctx = t.Context()
 	go start()
 	<-asked
 	c.Close()
 	require.Equal(t, cli.ExitFailure, <-ended)
-	require.Contains(t, errOut.String(), "no records come before the end: no broker can be reached")
+	require.Contains(t, errOut.String(), "reading stalled before the requested end: no broker can be reached")
 }
 
 // Goal: a group's member ends at the end though the records before it are deleted while it

@@ -164,7 +164,7 @@ func TestNodeServesItsCommandLine(t *testing.T) {
 	require.Equal(t, http.StatusOK, resp.StatusCode)
 
 	n.chronik(t, "", "topic", "create", "orders", "-p", "4").ok(t)
-	n.chronik(t, "", "topic", "create", "orders").fails(t, cli.ExitFailure, `topic "orders" exists already`)
+	n.chronik(t, "", "topic", "create", "orders").fails(t, cli.ExitFailure, `topic "orders" already exists`)
 	n.chronik(t, "", "topic", "create", "bad/name").fails(t, cli.ExitFailure, "(INVALID_TOPIC_EXCEPTION)")
 	var keyed strings.Builder
 	for i := range 5000 {

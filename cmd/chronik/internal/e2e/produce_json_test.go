@@ -51,7 +51,7 @@ func TestProduceSaysWhereToGoOn(t *testing.T) {
 	in := `{"value":"a"}` + "\r\n\r\n" + `{"value":"b"}` + "\n"
 	r := chronik(t, in+"hello\n", "produce", "t", "--input", "json")
 	r.fails(t, cli.ExitFailure, "line 4: invalid character 'h'")
-	require.Contains(t, r.err, "all lines before line 4 are acknowledged: go on there, as with 'tail -n +4 FILE'")
+	require.Contains(t, r.err, "all lines before line 4 are acknowledged: resume with 'tail -n +4 FILE'")
 	r = chronik(t, in+`{"value":"c","partition":7}`, "produce", "t", "--input", "json", "--json")
 	r.fails(t, cli.ExitFailure, "because of line 4: topic \"t\": there is no partition 7, the topic has 2 partitions")
 	var sum produce.Summary

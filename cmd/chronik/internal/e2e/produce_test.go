@@ -79,7 +79,7 @@ func TestProduceKeysAndHeaders(t *testing.T) {
 func TestProduceBadLine(t *testing.T) {
 	fake(t, "t")
 	r := chronik(t, "a:1\nb\nc:3\n", "produce", "t", "-k", ":")
-	r.fails(t, cli.ExitFailure, `line 2: no key separator ":" in it`)
+	r.fails(t, cli.ExitFailure, `line 2: no key separator ":" found`)
 	require.Contains(t, r.err, "1 record acknowledged")
 	r = chronik(t, "short\n"+strings.Repeat("x", 101)+"\n", "produce", "t", "--max-record-bytes", "100")
 	r.fails(t, cli.ExitFailure, "line 2 is longer than 100 bytes (see --max-record-bytes)")

@@ -17,7 +17,7 @@ func TestTopicLife(t *testing.T) {
 	created := into[topic.Info](t, r)
 	require.Equal(t, topic.Info{Name: "orders", ID: created.ID, Partitions: 3, ReplicationFactor: 1}, created)
 	require.Len(t, created.ID, 22)
-	chronik(t, "", "topic", "create", "orders").fails(t, cli.ExitFailure, `topic "orders" exists already`)
+	chronik(t, "", "topic", "create", "orders").fails(t, cli.ExitFailure, `topic "orders" already exists`)
 	chronik(t, "", "topic", "create", "wide", "-r", "5").fails(t, cli.ExitFailure, "(INVALID_REPLICATION_FACTOR)")
 	require.Contains(t, chronik(t, "", "topic", "create", "alpha", "-p", "1", "-r", "1").ok(t).out, "created topic alpha with 1 partition, replication factor 1\n")
 
@@ -63,7 +63,7 @@ func TestTopicAlterAndTrim(t *testing.T) {
 		chronik(t, "", "topic", "alter", "orders", "-c", "retention.ms=1", "-p", "5", "--dry-run").ok(t).out)
 	require.Len(t, into[topic.Description](t, chronik(t, "", "topic", "describe", "orders", "--json")).Partitions, 3)
 	chronik(t, "", "topic", "alter", "orders").fails(t, cli.ExitUsage, "nothing to change")
-	chronik(t, "", "topic", "alter", "orders", "--unset", "retention.mss").fails(t, cli.ExitFailure, `topics have no config "retention.mss"`)
+	chronik(t, "", "topic", "alter", "orders", "--unset", "retention.mss").fails(t, cli.ExitFailure, `unknown topic config "retention.mss"`)
 	chronik(t, "", "topic", "alter", "nope", "-p", "2").fails(t, cli.ExitFailure, `topic "nope" does not exist`)
 	chronik(t, "", "topic", "alter", "orders", "-p", "2").fails(t, cli.ExitFailure, "(INVALID_PARTITIONS)")
 
@@ -71,7 +71,7 @@ func TestTopicAlterAndTrim(t *testing.T) {
 		produceRecords(t, c, &kgo.Record{Topic: "orders", Partition: int32(i % 2), Value: []byte("v")})
 	}
 	chronik(t, "", "topic", "trim", "orders").fails(t, cli.ExitUsage, "needs --yes")
-	chronik(t, "", "topic", "trim", "orders", "-y", "--before", "2").fails(t, cli.ExitUsage, "belong together")
+	chronik(t, "", "topic", "trim", "orders", "-y", "--before", "2").fails(t, cli.ExitUsage, "must be given together")
 	chronik(t, "", "topic", "trim", "orders", "-y", "-p", "9", "--before", "2").fails(t, cli.ExitFailure, `topic "orders" has no partition 9`)
 	chronik(t, "", "topic", "trim", "orders", "-y", "-p", "0", "--before", "99").fails(t, cli.ExitFailure, "the log ends before that offset")
 	require.Equal(t, "orders-0 starts at offset 2\n", chronik(t, "", "topic", "trim", "orders", "-y", "-p", "0", "--before", "2").ok(t).out)

@@ -59,15 +59,15 @@ func TestTxnLife(t *testing.T) {
 	d := into[txn.Description](t, chronik(t, "", "txn", "describe", "owner", "--json"))
 	require.Equal(t, cli.TxnOngoing, d.State)
 	require.NotNil(t, d.Writes[0].FirstOffset)
-	require.Contains(t, chronik(t, "", "txn", "describe", "owner").ok(t).out, "transactional id owner, state Ongoing, producer ")
+	require.Contains(t, chronik(t, "", "txn", "describe", "owner").ok(t).out, "transactional ID owner, state Ongoing, producer ")
 
 	chronik(t, "", "txn", "abort", "--topic", "t", "--partition", "0", "--producer", "999", "-y").fails(t, cli.ExitFailure, "producer 999 has no open transaction in t-0")
 	producer := []string{"txn", "abort", "--topic", "t", "--partition", "0", "-y", "--producer"}
-	chronik(t, "", append(producer, fmt.Sprint(d.ProducerID))...).fails(t, cli.ExitFailure, `it does not hang, it is the transaction of "owner"`)
+	chronik(t, "", append(producer, fmt.Sprint(d.ProducerID))...).fails(t, cli.ExitFailure, `is not hanging: it belongs to "owner"`)
 	require.Contains(t, chronik(t, "", "txn", "abort", "owner", "--yes").ok(t).out, "aborted the transaction of owner in t-0; its producer ")
 	require.Error(t, owner.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("late")}).FirstErr())
-	chronik(t, "", "txn", "abort", "owner", "--yes").fails(t, cli.ExitFailure, `transactional id "owner" has no open transaction`)
-	chronik(t, "", "txn", "abort", "nobody", "--yes").fails(t, cli.ExitFailure, `transactional id "nobody" does not exist`)
+	chronik(t, "", "txn", "abort", "owner", "--yes").fails(t, cli.ExitFailure, `transactional ID "owner" has no open transaction`)
+	chronik(t, "", "txn", "abort", "nobody", "--yes").fails(t, cli.ExitFailure, `transactional ID "nobody" does not exist`)
 	require.Equal(t, "a b c d e", read("--read-committed"))
 }
 

@@ -20,9 +20,9 @@ func newDelete() *cobra.Command {
 	var f deleteFlags
 	cmd := &cobra.Command{
 		Use: "delete GROUP...", Short: "Delete groups and their committed offsets", Aliases: []string{"rm"},
-		Long: `Delete consumer groups and their committed offsets; they must have no members. On
-a terminal it asks first; elsewhere it needs --yes. Every group is tried, and
-the exit code is 0 only if all are gone.
+		Long: `Delete consumer groups and their committed offsets. The groups must have no members.
+The command asks for confirmation on a terminal, and requires --yes otherwise. It tries
+every group; the exit code is 0 only if all were deleted.
 
 --json prints an object with deleted, an array of names.`,
 		Example: `  chronik group delete billing

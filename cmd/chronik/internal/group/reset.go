@@ -27,10 +27,12 @@ type resetFlags struct {
 func newReset() *cobra.Command {
 	var f resetFlags
 	cmd := &cobra.Command{
-		Use: "reset GROUP", Short: "Commit other offsets for a group",
-		Long: `Commit other offsets for a consumer group and one topic, so that it goes on from
-there. The group must have no members while that happens. A group that does not
-exist is created.
+		Use: "reset GROUP", Short: "Reset a group's committed offsets",
+		Long: `Reset a consumer group's committed offsets for one topic. The group must have no
+members. A group that does not exist is created. The change applies immediately unless
+--dry-run is given.
+
+` + position.TimeHelp + `
 
 --json prints an array of objects with topic, partition, committed (null if the
 group had not committed) and new.`,
@@ -46,12 +48,12 @@ group had not committed) and new.`,
 	f.Add(cmd, "print the offsets as JSON")
 	fl := cmd.Flags()
 	fl.StringVar(&f.topic, "topic", "", "the topic whose offsets change (required)")
-	fl.BoolVarP(&f.FromBeginning, "from-beginning", "B", false, "go on with the first record")
-	fl.BoolVar(&f.toEnd, "to-end", false, "go on with the records that arrive from now on")
+	fl.BoolVarP(&f.FromBeginning, "from-beginning", "B", false, "reset to the first record")
+	fl.BoolVar(&f.toEnd, "to-end", false, "reset to the end, which skips all existing records")
 	fl.StringVarP(&f.Offset, "offset", "o", "", "reset to this `offset`; -N is N records before the end, and beginning and end also work")
-	fl.StringVarP(&f.FromTime, "from-time", "t", "", "go on at a time: RFC 3339, or a duration ago such as 10m")
-	fl.Int32SliceVarP(&f.partitions, "partition", "p", nil, "only these partitions")
-	fl.BoolVar(&f.dryRun, "dry-run", false, "commit nothing, only show the offsets")
+	fl.StringVarP(&f.FromTime, "from-time", "t", "", "reset to this `time`, such as 2026-01-31T08:00:00Z, or 10m for ten minutes ago")
+	fl.Int32SliceVarP(&f.partitions, "partition", "p", nil, "reset only these partitions")
+	fl.BoolVar(&f.dryRun, "dry-run", false, "show the new offsets without committing them")
 	return cmd
 }
 

@@ -63,7 +63,7 @@ func (l *lineReader) next() ([]byte, error) {
 func cutKey(line, separator []byte) (key, value []byte, err error) {
 	key, value, ok := bytes.Cut(line, separator)
 	if !ok {
-		return nil, nil, fmt.Errorf("no key separator %q in it", separator)
+		return nil, nil, fmt.Errorf("no key separator %q found", separator)
 	}
 	return key, value, nil
 }
@@ -79,7 +79,7 @@ func unescape(s string) ([]byte, error) {
 	for s != "" {
 		r, multibyte, tail, err := strconv.UnquoteChar(s, 0)
 		if err != nil {
-			return nil, cli.Usagef("%q has an escape that is not known; write \\\\ for a backslash", s)
+			return nil, cli.Usagef("%q has an unknown escape sequence; write \\\\ for a backslash", s)
 		}
 		if multibyte {
 			out = append(out, string(r)...)

@@ -58,7 +58,7 @@ func (h *headersInput) UnmarshalJSON(raw []byte) error {
 			return err
 		}
 		if bytes.ContainsRune(in.Key, utf8.RuneError) && hasLoneSurrogate(raw) {
-			return errors.New(`a header has half a character (\ud800 to \udfff) without its other half`)
+			return errors.New(`a header has an unpaired surrogate (\ud800 to \udfff)`)
 		}
 		*h = append(*h, in)
 	}
@@ -76,7 +76,7 @@ type headerInput struct {
 // time.
 func recordOf(line []byte) (*kgo.Record, error) {
 	if !utf8.Valid(line) {
-		return nil, errors.New("it is not UTF-8; bytes that are no text are written in base64, with value_encoding")
+		return nil, errors.New("invalid UTF-8; encode binary data in base64 and set value_encoding")
 	}
 	var in recordInput
 	d := json.NewDecoder(bytes.NewReader(line))
@@ -85,10 +85,10 @@ func recordOf(line []byte) (*kgo.Record, error) {
 		return nil, jsonError(err)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("there is more behind the record: each has a line of its own")
+		return nil, errors.New("unexpected data after the record; write one record per line")
 	}
 	if in.Value == nil {
-		return nil, errors.New(`it has no value; write "value":null for a tombstone`)
+		return nil, errors.New(`the record has no value; write "value":null for a tombstone`)
 	}
 	r := &kgo.Record{Partition: -1}
 	if in.Partition != nil {
@@ -103,11 +103,11 @@ func recordOf(line []byte) (*kgo.Record, error) {
 	for _, h := range in.Headers {
 		key, err := bytesOf("key", h.Key, h.KeyEncoding)
 		if err == nil && key == nil {
-			err = errors.New("it has no key")
+			err = errors.New("the key is missing")
 		}
 		value, valueErr := bytesOf("value", h.Value, h.ValueEncoding)
 		if err = errors.Join(err, valueErr); err != nil {
-			return nil, fmt.Errorf("a header: %w", err)
+			return nil, fmt.Errorf("header: %w", err)
 		}
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: string(key), Value: value})
 	}
@@ -118,13 +118,13 @@ func recordOf(line []byte) (*kgo.Record, error) {
 func jsonError(err error) error {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		if wrong.Field == "" {
-			return fmt.Errorf("it is a JSON %s; %s", wrong.Value, recordForm)
+			return fmt.Errorf("the line is a JSON %s; %s", wrong.Value, recordForm)
 		}
 		return fmt.Errorf("%s cannot be a JSON %s; %s", wrong.Field, wrong.Value, recordForm)
 	}
 	what := strings.TrimPrefix(err.Error(), "json: ")
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		what = "the JSON ends too soon"
+		what = "unexpected end of JSON"
 	}
 	return fmt.Errorf("%s; %s", what, recordForm)
 }
@@ -137,7 +137,7 @@ func bytesOf(field string, raw json.RawMessage, encoding string) ([]byte, error)
 		return nil, nil
 	case raw[0] != '"':
 		if encoding != "" {
-			return nil, fmt.Errorf("%s_encoding is only for text, and %s is none", field, field)
+			return nil, fmt.Errorf("%s_encoding requires %s to be a string", field, field)
 		}
 		return raw, nil
 	}
@@ -148,17 +148,17 @@ func bytesOf(field string, raw json.RawMessage, encoding string) ([]byte, error)
 	switch encoding {
 	case "":
 		if strings.ContainsRune(s, utf8.RuneError) && hasLoneSurrogate(raw) {
-			return nil, fmt.Errorf(`%s has half a character (\ud800 to \udfff) without its other half`, field)
+			return nil, fmt.Errorf(`%s has an unpaired surrogate (\ud800 to \udfff)`, field)
 		}
 		return []byte(s), nil
 	case "base64":
 		b, err := base64.StdEncoding.DecodeString(s)
 		if err != nil {
-			return nil, fmt.Errorf("%s is not the base64 that %s_encoding says it is", field, field)
+			return nil, fmt.Errorf("%s is not valid base64", field)
 		}
 		return b, nil
 	}
-	return nil, fmt.Errorf(`%s_encoding %q is not known: leave it out for text, or write "base64"`, field, encoding)
+	return nil, fmt.Errorf(`%s_encoding %q is unknown: omit it for text, or write "base64"`, field, encoding)
 }
 
 // hasLoneSurrogate reports whether JSON text has an unpaired surrogate escape, which the decoder

@@ -26,7 +26,7 @@ func newPartitioner() *partitioner {
 
 // ForTopic implements kgo.Partitioner.
 func (s *partitioner) ForTopic(topic string) kgo.TopicPartitioner {
-	return &topicPartitioner{TopicBackupPartitioner: s.byKey.ForTopic(topic).(kgo.TopicBackupPartitioner), has: &s.has} //nolint:forcetypeassert // it is one
+	return &topicPartitioner{TopicBackupPartitioner: s.byKey.ForTopic(topic).(kgo.TopicBackupPartitioner), has: &s.has} //nolint:forcetypeassert // the default partitioner implements it
 }
 
 // missing returns an error if r names a partition that does not exist.

@@ -46,33 +46,36 @@ func Command() *cobra.Command {
 	var f produceFlags
 	cmd := &cobra.Command{
 		Use: "produce TOPIC", Short: "Write lines from stdin as records", GroupID: cli.GroupClient,
-		Long: `Write each line of stdin as a record, without its line end, which may be that of
-Windows. UTF-16 with a byte-order mark becomes UTF-8. With --key-separator the part
-before the first separator is the record's key; a line without one is an error, and
-an empty line is left out. Records with a key go to the partition of the key, others
-are spread.
+		Long: `Write each line of stdin as one record, without its line ending (\n or \r\n). UTF-16
+input with a byte order mark is converted to UTF-8.
 
-With --input json each line is a record as 'chronik consume --json' prints it:
-{"key":"alice","value":"hello","headers":[{"key":"a","value":"1"}],"timestamp":
-"2026-01-31T08:00:00Z","partition":3}. Only the value has to be there; null is a
-tombstone, and other JSON than text is stored as it is written. Headers may also be an
-object, {"a":"1"}. Bytes that are no text are base64, with "value_encoding":"base64".
-Topic and offset do not count.
+--key sets one key for all records. With --key-separator (-k), the text before the first
+separator is the key; empty lines are skipped, and other lines without it are an error.
+Records are partitioned by key, or spread over the partitions if they have none.
 
-With --transactional-id all of stdin is one transaction: consumers that read committed
-records get all of it or nothing. With --transaction-lines it is one for so many records.
-What is open at a failure or at Ctrl-C is aborted.
+With --input json, each line is a record as 'chronik consume --json' prints it:
+  {"key":"alice","value":"hello","headers":[{"key":"a","value":"1"}],"partition":3}
+Only value is required. null is a tombstone, and JSON other than a string is stored
+verbatim. Headers may also be an object, such as {"a":"1"}. Binary data is base64, with
+"value_encoding":"base64". timestamp is milliseconds since 1970 or a time such as
+"2026-01-31T08:00:00Z", which is local if it has no zone. topic, offset and blank lines
+are ignored.
 
-Reading stops at the first record that fails, or at Ctrl-C, and it says at which line
-to go on. The exit code is 0 only if every record was acknowledged. A summary is
-printed to stderr.
+With --transactional-id, the whole input is one transaction, so read_committed consumers
+see all of it or nothing. --transaction-lines splits it into several. A failure or Ctrl-C
+aborts the open transaction.
+
+The command stops at the first failed record or at Ctrl-C, and reports the line to resume
+from. It prints a summary to stderr. The exit code is 0 only if every record was
+acknowledged.
 
 --json prints the summary to stdout instead: an object with topic, acknowledged,
-failed, bytes (keys and values acknowledged), seconds, next_line (where to go on, null
+failed, bytes (keys and values acknowledged), seconds, next_line (where to resume, null
 at the end) and partitions (partition, records, first_offset, last_offset; the offsets
 are null with --acks 0); with --transactional-id also transactions (committed) and
 aborted (records).`,
 		Example: `  seq 1000 | chronik produce numbers
+  echo hello | chronik produce chat --key alice
   printf 'alice\thello\n' | chronik produce chat --key-separator '\t'
   chronik produce events --compression zstd --header source=import < events.jsonl
   chronik consume orders --until-end --json | chronik produce copy --input json
@@ -83,19 +86,19 @@ aborted (records).`,
 	}
 	f.Add(cmd, "print the summary as JSON")
 	fl := cmd.Flags()
-	fl.StringVar(&f.acks, "acks", "all", "who must have stored a record before it counts: all, 1 or 0")
-	fl.StringVarP(&f.compression, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
+	fl.StringVar(&f.acks, "acks", "all", "acknowledgements required for a record: all, 1 or 0")
+	fl.StringVarP(&f.compression, "compression", "z", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
 	fl.BoolVar(&f.idempotent, "idempotent", true, "let the broker drop duplicates of retries; only with --acks all")
-	fl.StringVarP(&f.input, "input", "i", inputLines, "what a line of stdin is: lines (a value) or json (a record)")
-	fl.StringVarP(&f.keySeparator, "key-separator", "k", "", `what separates key and value, such as '\t' (default: lines have no key)`)
+	fl.StringVarP(&f.input, "input", "i", inputLines, "input format: lines (one value per line) or json (one record per line)")
+	fl.StringVarP(&f.keySeparator, "key-separator", "k", "", `separator between key and value in each line, such as '\t' (default: lines have no key)`)
 	fl.StringVar(&f.key, "key", "", "key of every record")
 	fl.Int32VarP(&f.partition, "partition", "p", -1, "partition to write to (default: by key, or spread)")
-	fl.StringArrayVarP(&f.headers, "header", "H", nil, "header KEY=VALUE of every record, may be repeated")
-	fl.IntVar(&f.recordBytes, "max-record-bytes", 1_000_000, "longest line that is accepted")
+	fl.StringArrayVarP(&f.headers, "header", "H", nil, "KEY=VALUE header for every record; can be repeated")
+	fl.IntVar(&f.recordBytes, "max-record-bytes", 1_000_000, "maximum size of a record")
 	fl.DurationVar(&f.deliveryTimeout, "delivery-timeout", 2*time.Minute, "how long a record is retried")
-	fl.StringVar(&f.txn.id, "transactional-id", "", "write in transactions of this id; who had it before is fenced")
-	fl.Int64Var(&f.txn.lines, "transaction-lines", 0, "records of one transaction (default: all of stdin)")
-	fl.DurationVar(&f.txn.timeout, "transaction-timeout", time.Minute, "how long a transaction may be open until it is aborted")
+	fl.StringVar(&f.txn.id, "transactional-id", "", "write in transactions with this ID, which fences its previous producer")
+	fl.Int64Var(&f.txn.lines, "transaction-lines", 0, "records per transaction (default: all of stdin)")
+	fl.DurationVar(&f.txn.timeout, "transaction-timeout", time.Minute, "time after which the broker aborts an open transaction")
 	return cmd
 }
 
@@ -119,7 +122,7 @@ func (f *produceFlags) options(cmd *cobra.Command, topic string) ([]kgo.Opt, err
 	case f.hasKey && (f.keySeparator != "" || f.input == inputJSON):
 		return nil, cli.Usagef("--key cannot be used with --key-separator or --input json, which take the key from each line")
 	case f.input == inputJSON && f.keySeparator != "":
-		return nil, cli.Usagef("--key-separator is for lines, with --input json each record names its key")
+		return nil, cli.Usagef("--key-separator cannot be used with --input json, where each record has its own key")
 	}
 	opts := []kgo.Opt{
 		kgo.DefaultProduceTopic(topic), kgo.AllowAutoTopicCreation(),
@@ -150,7 +153,7 @@ func (f *produceFlags) txnOptions(cmd *cobra.Command) ([]kgo.Opt, error) {
 	given := cmd.Flags().Changed
 	switch {
 	case f.txn.id == "" && (given("transactional-id") || given("transaction-lines") || given("transaction-timeout")):
-		return nil, cli.Usagef("transactions need an id: --transactional-id")
+		return nil, cli.Usagef("transactions require a non-empty --transactional-id")
 	case f.txn.id == "":
 		return nil, nil
 	case given("transaction-lines") && f.txn.lines < 1:
@@ -264,7 +267,7 @@ func (f *produceFlags) run(cmd *cobra.Command, topic string) error {
 	}
 	err = errors.Join(inputErr, p.failure(), err)
 	if sum.NextLine != nil && *sum.NextLine > 1 && p.acks && !cli.OnTerminal(cmd.InOrStdin()) {
-		err = fmt.Errorf("%w; all lines before line %d are acknowledged: go on there, as with 'tail -n +%[2]d FILE'", err, *sum.NextLine)
+		err = fmt.Errorf("%w; all lines before line %d are acknowledged: resume with 'tail -n +%[2]d FILE'", err, *sum.NextLine)
 	}
 	return err
 }

@@ -43,7 +43,7 @@ func TestInterruptWhileTheBrokerIsGone(t *testing.T) {
 	}()
 	<-read
 	interrupt()
-	require.ErrorContains(t, <-ended, "the outcome of 1 record is not known")
+	require.ErrorContains(t, <-ended, "the outcome of 1 record is unknown")
 	require.NoError(t, p.failure(), "unknown is not failed")
 }
 

@@ -27,7 +27,7 @@ type producer struct {
 	txn *txnWriter // nil without transactions
 
 	deliveryTimeout time.Duration   // 0 if the client enforces the timeout
-	delivery        context.Context //nolint:containedctx // see until, guarded by gate
+	delivery        context.Context //nolint:containedctx // see deliveryContext, guarded by gate
 	begun           time.Time       // when delivery was created, guarded by gate
 
 	failed    chan struct{} // closed at the first failure
@@ -98,9 +98,9 @@ func (p *producer) pump(ctx context.Context, next func() (*kgo.Record, int64, er
 	// must stop.
 	p.gate.Lock()
 	defer p.gate.Unlock()
-	p.client.Flush(delivery) //nolint:errcheck // what it did not wait for is counted
+	p.client.Flush(delivery) //nolint:errcheck // unknown reports unfinished records
 	if n := p.unknown(); n > 0 && delivery.Err() != nil {
-		err = errors.Join(err, fmt.Errorf("the outcome of %s is not known: the broker did not answer within %v",
+		err = errors.Join(err, fmt.Errorf("the outcome of %s is unknown: the broker did not respond within %v",
 			cli.Count(n, "record"), flushTimeout))
 	}
 	how := kgo.TryAbort
@@ -221,7 +221,7 @@ func (p *producer) done(r *kgo.Record, number, line int64, err error) {
 	}
 	if err != nil {
 		if errors.Is(err, context.DeadlineExceeded) {
-			err = fmt.Errorf("no broker has acknowledged it within %v (see --delivery-timeout)", p.deliveryTimeout)
+			err = fmt.Errorf("not acknowledged within %v (see --delivery-timeout)", p.deliveryTimeout)
 		}
 		if p.partitioner != nil && p.partitioner.missing(r) != nil {
 			err = p.partitioner.missing(r)

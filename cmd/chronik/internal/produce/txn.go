@@ -58,7 +58,7 @@ func (p *producer) commitFull(ctx context.Context) error {
 		return nil
 	}
 	if err := p.client.Flush(ctx); err != nil {
-		return nil //nolint:nilerr // given up: the transaction is aborted at the end
+		return nil //nolint:nilerr // cancelled: the transaction is aborted at the end
 	}
 	select {
 	case <-p.failed:
@@ -78,11 +78,11 @@ func (p *producer) endTxn(how kgo.TransactionEndTry) error {
 	ctx, cancel := context.WithTimeout(context.Background(), txnEndTimeout)
 	defer cancel()
 	if how == kgo.TryAbort {
-		p.client.AbortBufferedRecords(ctx) //nolint:errcheck // the abort says if the client can go on
+		p.client.AbortBufferedRecords(ctx) //nolint:errcheck // EndTransaction reports a failure
 	}
 	err := p.client.EndTransaction(ctx, how)
 	if how == kgo.TryCommit && (errors.Is(err, kerr.TransactionAbortable) || errors.Is(err, kerr.OperationNotAttempted)) {
-		p.client.EndTransaction(ctx, kgo.TryAbort) //nolint:errcheck // if it fails, the broker ends it in time
+		p.client.EndTransaction(ctx, kgo.TryAbort) //nolint:errcheck // if it fails, the transaction times out
 	}
 	n := x.open
 	x.open, x.dead = 0, err != nil
@@ -105,11 +105,11 @@ func (p *producer) endTxn(how kgo.TransactionEndTry) error {
 	case err == nil:
 		return fmt.Errorf("the transaction with the last %s was aborted", records)
 	case how == kgo.TryAbort:
-		return fmt.Errorf("the transaction with the last %s is not committed, and ends within %v: %w", records, x.timeout, cli.KafkaError(cli.Denied(err, cli.OnTxn(cli.ToWrite), cli.OnTopic(cli.ToWrite)), ""))
+		return fmt.Errorf("the transaction with the last %s is not committed, and times out within %v: %w", records, x.timeout, cli.KafkaError(cli.Denied(err, cli.OnTxn(cli.ToWrite), cli.OnTopic(cli.ToWrite)), ""))
 	case refused:
 		return fmt.Errorf("the transaction with the last %s was not committed: %w", records, cli.KafkaError(cli.Denied(err, cli.OnTxn(cli.ToWrite), cli.OnTopic(cli.ToWrite)), ""))
 	}
-	return fmt.Errorf("it is not known if the transaction with the last %s is committed, 'chronik txn describe %s' tells: %w", records, x.id, err)
+	return fmt.Errorf("the outcome of the transaction with the last %s is unknown (see 'chronik txn describe %s'): %w", records, x.id, err)
 }
 
 func (p *ProducedPartition) clone() ProducedPartition {

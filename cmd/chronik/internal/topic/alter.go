@@ -24,11 +24,10 @@ type alterFlags struct {
 func newAlter() *cobra.Command {
 	var f alterFlags
 	cmd := &cobra.Command{
-		Use: "alter NAME", Short: "Change a topic's configs, or give it more partitions",
-		Long: `Change a topic's configs, or give it more partitions. Configs change together or
-not at all, and before partitions are added. With --dry-run the broker only says
-if it would do it. Records stay where they are when partitions are added, so
-that a key may go to another partition from then on.
+		Use: "alter NAME", Short: "Change a topic's configs or add partitions",
+		Long: `Change a topic's configs or add partitions. Config changes are atomic, and are applied
+before partitions are added. Adding partitions does not move existing records, so new
+records of a key may go to another partition.
 
 --json prints an object with name, set, unset, partitions (null if unchanged) and dry_run.`,
 		Example: `  chronik topic alter orders --config retention.ms=86400000 --unset segment.bytes
@@ -37,10 +36,10 @@ that a key may go to another partition from then on.
 		RunE: func(cmd *cobra.Command, a []string) error { return f.run(cmd, a[0]) },
 	}
 	f.Add(cmd, "print what was changed as JSON")
-	cmd.Flags().Int32VarP(&f.partitions, "partitions", "p", 0, "number of partitions that the topic shall have")
-	cmd.Flags().StringArrayVarP(&f.configs, "config", "c", nil, "topic config KEY=VALUE to set, may be repeated")
-	cmd.Flags().StringArrayVar(&f.unset, "unset", nil, "topic config KEY that returns to its default, may be repeated")
-	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "change nothing, only check")
+	cmd.Flags().Int32VarP(&f.partitions, "partitions", "p", 0, "new total number of partitions")
+	cmd.Flags().StringArrayVarP(&f.configs, "config", "c", nil, "topic config KEY=VALUE to set; can be repeated")
+	cmd.Flags().StringArrayVar(&f.unset, "unset", nil, "topic config KEY to reset to its default; can be repeated")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "validate the change without applying it")
 	return cmd
 }
 
@@ -129,7 +128,7 @@ func (f *alterFlags) checkUnset(ctx context.Context, a *kadm.Client, name string
 	}
 	for _, key := range f.unset {
 		if !slices.ContainsFunc(configs, func(c ConfigInfo) bool { return c.Key == key }) {
-			return fmt.Errorf("topics have no config %q", key)
+			return fmt.Errorf("unknown topic config %q; 'chronik topic describe --all-configs' lists them", key)
 		}
 	}
 	return nil

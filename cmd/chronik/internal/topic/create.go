@@ -21,9 +21,9 @@ func newCreate() *cobra.Command {
 	var f createFlags
 	cmd := &cobra.Command{
 		Use: "create NAME", Short: "Create a topic",
-		Long: `Create a topic. A partition count or replication factor that is not given is
-chosen by the broker. With three or more nodes, replication factor 2 gives three
-replicas: with two, each write would need both, and stop when one restarts.
+		Long: `Create a topic. The broker's defaults apply to the partition count and replication
+factor unless they are given. With three or more nodes, replication factor 2 creates three
+replicas, because a quorum of two replicas would stop writes whenever one restarts.
 
 --json prints an object with name, id, partitions, replication_factor, internal.`,
 		Example: `  chronik topic create orders
@@ -35,7 +35,7 @@ replicas: with two, each write would need both, and stop when one restarts.
 	f.Add(cmd, "print the created topic as JSON")
 	cmd.Flags().Int32VarP(&f.partitions, "partitions", "p", -1, "number of partitions (default: the broker's)")
 	cmd.Flags().Int16VarP(&f.replicationFactor, "replication-factor", "r", -1, "number of replicas (default: the broker's)")
-	cmd.Flags().StringArrayVarP(&f.configs, "config", "c", nil, "topic config KEY=VALUE, may be repeated")
+	cmd.Flags().StringArrayVarP(&f.configs, "config", "c", nil, "topic config KEY=VALUE; can be repeated")
 	return cmd
 }
 

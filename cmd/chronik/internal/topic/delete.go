@@ -20,8 +20,9 @@ func newDelete() *cobra.Command {
 	var f deleteFlags
 	cmd := &cobra.Command{
 		Use: "delete NAME...", Short: "Delete topics and all their records", Aliases: []string{"rm"},
-		Long: `Delete topics and all their records. On a terminal it asks first; elsewhere it
-needs --yes. Every topic is tried, and the exit code is 0 only if all are gone.
+		Long: `Delete topics and all their records. The command asks for confirmation on a terminal,
+and requires --yes otherwise. It tries every topic; the exit code is 0 only if all were
+deleted.
 
 --json prints an object with deleted, an array of names.`,
 		Example: `  chronik topic delete orders

@@ -25,14 +25,14 @@ func newDescribe() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use: "describe NAME", Short: "Show a topic's partitions, offsets and configs",
-		Long: `Show a topic's partitions with their leader, replicas and offsets, and the
-configs that differ from the defaults. Some configs of Kafka are kept and have no
-effect here: that is said behind their source.
+		Long: `Show a topic's partitions with their leader, replicas and offsets, and the configs
+that differ from the defaults. Kafka configs that Chronik stores but ignores are marked
+in the source column.
 
 --json prints an object with name, id, internal, partitions (partition, leader,
 leader_epoch, replicas, isr, log_start_offset, high_watermark) and configs (key,
-value, source, default). An offset that could not be read is null, a leader that
-is not known is -1. Configs are always complete.`,
+value, source, default). An offset that could not be read is null, and an unknown
+leader is -1. The JSON always includes all configs.`,
 		Example: `  chronik topic describe orders
   chronik topic describe orders --all-configs
   chronik topic describe orders --json | jq '[.partitions[].high_watermark] | add'`,
@@ -51,7 +51,7 @@ is not known is -1. Configs are always complete.`,
 		},
 	}
 	f.Add(cmd, "print the topic as JSON")
-	cmd.Flags().BoolVarP(&all, "all-configs", "a", false, "show configs that have their default value, too")
+	cmd.Flags().BoolVarP(&all, "all-configs", "a", false, "also show configs that have their default value")
 	return cmd
 }
 

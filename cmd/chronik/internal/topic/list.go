@@ -30,7 +30,7 @@ internal.`,
 		},
 	}
 	f.Add(cmd, "print the topics as JSON")
-	cmd.Flags().BoolVarP(&internal, "internal", "i", false, "list internal topics, too")
+	cmd.Flags().BoolVarP(&internal, "internal", "i", false, "also list internal topics")
 	return cmd
 }
 

@@ -24,9 +24,8 @@ func newTrim() *cobra.Command {
 	var f trimFlags
 	cmd := &cobra.Command{
 		Use: "trim NAME", Short: "Delete a topic's oldest records",
-		Long: `Delete a topic's oldest records: those before an offset of one partition, or all
-present records of all partitions. On a terminal it asks first; elsewhere it
-needs --yes.
+		Long: `Delete the records before an offset in one partition, or all records of the topic. The
+command asks for confirmation on a terminal, and requires --yes otherwise.
 
 --json prints an array of objects with partition and log_start_offset.`,
 		Example: `  chronik topic trim orders --partition 3 --before 120000
@@ -35,8 +34,8 @@ needs --yes.
 		RunE: func(cmd *cobra.Command, a []string) error { return f.run(cmd, a[0]) },
 	}
 	f.Add(cmd, "print the new log start offsets as JSON")
-	cmd.Flags().Int32VarP(&f.partition, "partition", "p", 0, "only this partition; needs --before")
-	cmd.Flags().Int64Var(&f.before, "before", 0, "delete the records before this offset; needs --partition")
+	cmd.Flags().Int32VarP(&f.partition, "partition", "p", 0, "partition to trim; requires --before")
+	cmd.Flags().Int64Var(&f.before, "before", 0, "delete the records before this offset; requires --partition")
 	f.AddYes(cmd)
 	return cmd
 }
@@ -50,12 +49,12 @@ type trimmedPartition struct {
 func (f *trimFlags) run(cmd *cobra.Command, name string) error {
 	one := cmd.Flags().Changed("partition")
 	if one != cmd.Flags().Changed("before") {
-		return cli.Usagef("--partition and --before belong together")
+		return cli.Usagef("--partition and --before must be given together")
 	}
 	if one && (f.partition < 0 || f.before < 0) {
 		return cli.Usagef("--partition and --before must not be negative")
 	}
-	what := "all present records of " + name
+	what := "all records of " + name
 	if one {
 		what = fmt.Sprintf("the records of %s-%d before offset %d", name, f.partition, f.before)
 	}
@@ -111,7 +110,7 @@ func (f *trimFlags) print(cmd *cobra.Command, name string, res kadm.DeleteRecord
 		case errors.Is(r.Err, kerr.OffsetOutOfRange):
 			errs = append(errs, fmt.Errorf("%s-%d: the log ends before that offset (OFFSET_OUT_OF_RANGE)", name, r.Partition))
 		case errors.Is(r.Err, kerr.PolicyViolation):
-			errs = append(errs, fmt.Errorf("%s-%d: a compacted topic keeps its records (POLICY_VIOLATION)", name, r.Partition))
+			errs = append(errs, fmt.Errorf("%s-%d: a compacted topic cannot be trimmed (POLICY_VIOLATION)", name, r.Partition))
 		case r.Err != nil:
 			errs = append(errs, fmt.Errorf("%s-%d: %w", name, r.Partition, cli.KafkaError(cli.Denied(r.Err, cli.OnTopic(cli.ToDelete, name)), "")))
 		default:

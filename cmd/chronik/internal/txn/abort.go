@@ -40,16 +40,16 @@ type abortedTxn struct {
 func newAbort() *cobra.Command {
 	var f abortFlags
 	cmd := &cobra.Command{
-		Use: "abort [ID]", Short: "End an open transaction, or one that hangs in a partition",
-		Long: `Abort the open transaction of a transactional id in all its partitions. Its producer
-is fenced: it cannot write any more until it is started anew. What was written in the
-transaction is not read by consumers that ask for committed records.
+		Use: "abort [ID]", Short: "Abort an open or hanging transaction",
+		Long: `Abort the open transaction of a transactional ID in all its partitions. The producer is
+fenced and cannot write until it is restarted. read_committed consumers skip the
+transaction's records.
 
-A transaction hangs if it is open in a partition and no coordinator knows it any more:
-nobody else will end it. It is named by --topic, --partition and --producer, as
-'chronik doctor check' tells them. One that a coordinator knows is not ended this way.
+A hanging transaction is open in a partition but unknown to every coordinator, so it never
+times out. Identify it with --topic, --partition and --producer, as reported by
+'chronik doctor check'. This form rejects a transaction that a coordinator knows.
 
-On a terminal it asks first; elsewhere it needs --yes.
+The command asks for confirmation on a terminal, and requires --yes otherwise.
 
 --json prints an object with transactional_id (null for a hanging one), producer_id,
 partitions (topic, partitions) and first_offset (null unless it hung).`,
@@ -59,11 +59,11 @@ partitions (topic, partitions) and first_offset (null unless it hung).`,
 			hanging := slices.ContainsFunc([]string{"topic", "partition", "producer"}, cmd.Flags().Changed)
 			switch {
 			case !hanging:
-				return cli.OneArg("transactional id")(cmd, a)
+				return cli.OneArg("transactional ID")(cmd, a)
 			case len(a) > 0:
-				return cli.WithHint(cmd, errors.New("a transactional id cannot be given with --topic, --partition and --producer"))
+				return cli.WithHint(cmd, errors.New("a transactional ID cannot be given with --topic, --partition and --producer"))
 			case f.topic == "" || f.partition < 0 || f.producer < 0:
-				return cli.WithHint(cmd, errors.New("a hanging transaction is named by --topic, --partition and --producer"))
+				return cli.WithHint(cmd, errors.New("a hanging transaction requires --topic, --partition and --producer"))
 			}
 			return nil
 		},
@@ -72,9 +72,9 @@ partitions (topic, partitions) and first_offset (null unless it hung).`,
 	f.Add(cmd, "print what was aborted as JSON")
 	f.AddYes(cmd)
 	fl := cmd.Flags()
-	fl.StringVar(&f.topic, "topic", "", "topic in which a transaction hangs")
-	fl.Int32Var(&f.partition, "partition", -1, "its partition")
-	fl.Int64Var(&f.producer, "producer", -1, "producer id of the hanging transaction")
+	fl.StringVar(&f.topic, "topic", "", "topic of the hanging transaction")
+	fl.Int32Var(&f.partition, "partition", -1, "partition of the hanging transaction")
+	fl.Int64Var(&f.producer, "producer", -1, "producer ID of the hanging transaction")
 	return cmd
 }
 
@@ -129,7 +129,7 @@ func abortTxn(ctx context.Context, c *kgo.Client, id string) (*abortedTxn, error
 		return nil, err
 	}
 	if t.State != cli.TxnOngoing {
-		return nil, fmt.Errorf("transactional id %q has no open transaction: its state is %s", id, t.State)
+		return nil, fmt.Errorf("transactional ID %q has no open transaction: its state is %s", id, t.State)
 	}
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, t.TimeoutMs
@@ -138,19 +138,19 @@ func abortTxn(ctx context.Context, c *kgo.Client, id string) (*abortedTxn, error
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if err != nil && !errors.Is(err, kerr.ConcurrentTransactions) {
-		return nil, fmt.Errorf("transactional id %q: %w", id, cli.KafkaError(cli.Denied(err, cli.OnTxn(cli.ToWrite, id)), ""))
+		return nil, fmt.Errorf("transactional ID %q: %w", id, cli.KafkaError(cli.Denied(err, cli.OnTxn(cli.ToWrite, id)), ""))
 	}
 	now := t
 	for now.open() {
 		if err := runtime.Sleep(ctx, txnPause); err != nil {
-			return nil, fmt.Errorf("transactional id %q is in state %s: it still has to end in %s", id, now.State, placesOf(now.Partitions))
+			return nil, fmt.Errorf("transactional ID %q is in state %s: markers are still missing in %s", id, now.State, placesOf(now.Partitions))
 		}
 		if now, err = describeTxn(ctx, a, id); err != nil {
 			return nil, err
 		}
 	}
 	if now.State == "CompleteCommit" {
-		return nil, fmt.Errorf("the transaction of %q was committed at that moment", id)
+		return nil, fmt.Errorf("the transaction of %q was committed before it could be aborted", id)
 	}
 	return &abortedTxn{ID: &id, ProducerID: t.ProducerID, Partitions: t.Partitions}, nil
 }
@@ -178,7 +178,7 @@ func (f *abortFlags) abortHanging(ctx context.Context, a *kadm.Client) (*aborted
 	for _, t := range known {
 		for _, in := range t.Partitions {
 			if in.Topic == f.topic && slices.Contains(in.Partitions, f.partition) {
-				return nil, fmt.Errorf("it does not hang, it is the transaction of %q: 'chronik txn abort %[1]s' ends it everywhere", t.ID)
+				return nil, fmt.Errorf("the transaction is not hanging: it belongs to %q; abort it with 'chronik txn abort %[1]s'", t.ID)
 			}
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"chronik/protocol/text"
 )
 
-// Description is a described transactional id in JSON output.
+// Description is a described transactional ID in JSON output.
 type Description struct {
 	Info
 	Writes []txnWrites `json:"writes"`
@@ -33,17 +33,17 @@ type txnWrites struct {
 func newDescribe() *cobra.Command {
 	var f cli.ClientFlags
 	cmd := &cobra.Command{
-		Use: "describe ID", Short: "Show who has a transactional id and what its transaction holds",
-		Long: `Show a transactional id: its producer, and of an open transaction the partitions
-with the first offset there and the time of the last write. Consumers that read
-committed records get nothing from that offset on until it ends. Once it is decided,
-only the partitions are shown that do not know it yet.
+		Use: "describe ID", Short: "Show a transactional ID's producer and open transaction",
+		Long: `Show the producer of a transactional ID. For an open transaction, also show its first
+offset and last write in each partition. read_committed consumers are blocked at that
+offset until the transaction completes. Once it is being committed or aborted, only the
+partitions that still lack a marker are shown.
 
 --json prints an object with the fields of 'chronik txn list --json' and writes
 (topic, partition, first_offset and last_write, null where nothing is open).`,
 		Example: `  chronik txn describe billing-1
   chronik txn describe billing-1 --json | jq -r .since`,
-		Args: cli.OneArg("transactional id"),
+		Args: cli.OneArg("transactional ID"),
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			return f.WithTransactions(cmd, func(ctx context.Context, a *kadm.Client) error {
 				t, err := describeTxn(ctx, a, ids[0])
@@ -62,7 +62,7 @@ only the partitions are shown that do not know it yet.
 			})
 		},
 	}
-	f.Add(cmd, "print the transactional id as JSON")
+	f.Add(cmd, "print the transactional ID as JSON")
 	return cmd
 }
 
@@ -71,15 +71,15 @@ func describeTxn(ctx context.Context, a *kadm.Client, id string) (*Info, error) 
 	d, ok := all[id]
 	switch {
 	case err == nil && !ok:
-		err = errors.New("no broker told about it")
+		err = errors.New("no broker returned its state")
 	case err == nil:
 		err = d.Err
 	}
 	if errors.Is(err, kerr.TransactionalIDNotFound) {
-		return nil, fmt.Errorf("transactional id %q does not exist", id)
+		return nil, fmt.Errorf("transactional ID %q does not exist", id)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("transactional id %q: %w", id, cli.KafkaError(cli.Denied(err, cli.OnTxn(cli.ToDescribe, id)), ""))
+		return nil, fmt.Errorf("transactional ID %q: %w", id, cli.KafkaError(cli.Denied(err, cli.OnTxn(cli.ToDescribe, id)), ""))
 	}
 	t := infoOf(&d)
 	return &t, nil
@@ -113,7 +113,7 @@ func (t *Info) writes(ctx context.Context, a *kadm.Client) ([]txnWrites, error) 
 }
 
 func (d *Description) print(out io.Writer) {
-	text.Fprintf(out, "transactional id %s, state %s, producer %d with epoch %d, coordinator %d, timeout %v\n",
+	text.Fprintf(out, "transactional ID %s, state %s, producer %d with epoch %d, coordinator %d, timeout %v\n",
 		d.ID, d.State, d.ProducerID, d.ProducerEpoch, d.Coordinator, time.Duration(d.TimeoutMs)*time.Millisecond)
 	if d.Since != nil {
 		fmt.Fprintf(out, "open since %s, for %s\n", d.Since.Format(time.RFC3339), d.age())

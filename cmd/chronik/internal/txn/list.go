@@ -21,9 +21,9 @@ type listFlags struct {
 func newList() *cobra.Command {
 	var f listFlags
 	cmd := &cobra.Command{
-		Use: "list", Short: "List transactional ids", Aliases: []string{"ls"},
-		Long: `List transactional ids with their states: who has them, and since when the last
-transaction is open.
+		Use: "list", Short: "List transactional IDs", Aliases: []string{"ls"},
+		Long: `List transactional IDs with their state, their producer and the age of their open
+transaction.
 
 --json prints an array of objects with transactional_id, state, producer_id,
 producer_epoch, coordinator (the id of the broker that coordinates it), timeout_ms,
@@ -36,11 +36,11 @@ since (null if no transaction is open) and partitions (topic, partitions).`,
 			return f.WithTransactions(cmd, func(ctx context.Context, a *kadm.Client) error { return f.run(ctx, cmd, a) })
 		},
 	}
-	f.Add(cmd, "print the transactional ids as JSON")
+	f.Add(cmd, "print the transactional IDs as JSON")
 	fl := cmd.Flags()
-	fl.BoolVarP(&f.open, "open", "o", false, "only those with a transaction under way")
-	fl.DurationVar(&f.longer, "open-for", 0, "only those with a transaction under way for so long")
-	fl.Int64SliceVar(&f.producers, "producer", nil, "only those of these producer ids")
+	fl.BoolVarP(&f.open, "open", "o", false, "list only IDs with an open transaction")
+	fl.DurationVar(&f.longer, "open-for", 0, "list only IDs whose transaction has been open for at least this long")
+	fl.Int64SliceVar(&f.producers, "producer", nil, "list only the transactional IDs of these producer IDs")
 	return cmd
 }
 
@@ -62,7 +62,7 @@ func (f *listFlags) run(ctx context.Context, cmd *cobra.Command, a *kadm.Client)
 	if f.JSON {
 		return cli.PrintJSON(cmd.OutOrStdout(), shown)
 	}
-	w := cli.NewTable(cmd.OutOrStdout(), "transactional id", "state", "open for", "producer", "epoch", "coordinator")
+	w := cli.NewTable(cmd.OutOrStdout(), "transactional ID", "state", "open for", "producer", "epoch", "coordinator")
 	for _, t := range shown {
 		w.AppendRow(table.Row{t.ID, t.State, t.age(), t.ProducerID, t.ProducerEpoch, t.Coordinator})
 	}

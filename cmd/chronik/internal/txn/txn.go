@@ -23,7 +23,7 @@ func Command() *cobra.Command {
 	return cmd
 }
 
-// Info is a transactional id in JSON output.
+// Info is a transactional ID in JSON output.
 type Info struct {
 	ID            string                `json:"transactional_id"`
 	State         string                `json:"state"`

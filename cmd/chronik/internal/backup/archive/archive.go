@@ -27,7 +27,7 @@ type Archive struct {
 }
 
 // ErrBusy means that another process is writing to the archive.
-var ErrBusy = errors.New("another backup is being written there")
+var ErrBusy = errors.New("another backup is writing to this directory")
 
 // Open opens an archive for reading.
 func Open(fsys vfs.FS, dir string) *Archive { return &Archive{fs: fsys, dir: dir} }
@@ -43,7 +43,7 @@ func OpenToWrite(fsys vfs.FS, dir string) (*Archive, error) {
 	}
 	a := &Archive{fs: fsys, dir: dir}
 	if len(names) > 0 && !slices.Contains(names, lockFile) {
-		return nil, fmt.Errorf("%s has other files: name a directory that is new, empty, or has earlier backups", dir)
+		return nil, fmt.Errorf("%s has other files: use a new or empty directory, or one with earlier backups", dir)
 	}
 	a.lock, err = fsys.Lock(filepath.Join(dir, lockFile))
 	if errors.Is(err, vfs.ErrLocked) {

@@ -192,7 +192,7 @@ func TestDamageIsFound(t *testing.T) {
 	}
 	for at := range file.Bytes {
 		flip(file.Path, at)
-		require.ErrorContains(t, a.Verify(file), file.Path+" is damaged", at)
+		require.ErrorContains(t, a.Verify(file), file.Path+" is corrupt", at)
 		flip(file.Path, at)
 	}
 	require.NoError(t, a.Verify(file))

@@ -83,14 +83,14 @@ func (a *Archive) Verify(file File) error {
 		return err
 	}
 	if size != file.Bytes {
-		return fmt.Errorf("%s is damaged: it has %d bytes, not %d", file.Path, size, file.Bytes)
+		return fmt.Errorf("%s is corrupt: it has %d bytes, not %d", file.Path, size, file.Bytes)
 	}
 	sum := sha256.New()
 	if _, err := io.Copy(sum, io.NewSectionReader(f, 0, size)); err != nil {
 		return err
 	}
 	if hex.EncodeToString(sum.Sum(nil)) != file.SHA256 {
-		return fmt.Errorf("%s is damaged: its checksum is wrong", file.Path)
+		return fmt.Errorf("%s is corrupt: checksum mismatch", file.Path)
 	}
 	return nil
 }
@@ -165,7 +165,7 @@ func read(f io.ReaderAt, size int64, visit func(batch.Batch) error) error {
 		}
 		n := int64(batch.Batch(head[:]).Size())
 		if n < batch.HeaderSize || n > size-at {
-			return fmt.Errorf("damaged at byte %d: no record batch", at)
+			return fmt.Errorf("corrupt at byte %d: no record batch", at)
 		}
 		if int64(cap(buf)) < n {
 			buf = make([]byte, n)
@@ -179,7 +179,7 @@ func read(f io.ReaderAt, size int64, visit func(batch.Batch) error) error {
 			err = errChecksum
 		}
 		if err != nil {
-			return fmt.Errorf("damaged at byte %d: %w", at, err)
+			return fmt.Errorf("corrupt at byte %d: %w", at, err)
 		}
 		if err := visit(b); err != nil {
 			return err

@@ -128,13 +128,13 @@ func checksum(b []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-var errChecksum = errors.New("damaged: its checksum is wrong")
+var errChecksum = errors.New("corrupt: checksum mismatch")
 
 // decode parses and validates a manifest.
 func decode(text []byte) (*Manifest, error) {
 	var e envelope
 	if err := json.Unmarshal(text, &e); err != nil {
-		return nil, fmt.Errorf("damaged: %w", err)
+		return nil, fmt.Errorf("corrupt: %w", err)
 	}
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, e.Copy); err != nil || checksum(compact.Bytes()) != e.SHA256 {
@@ -145,7 +145,7 @@ func decode(text []byte) (*Manifest, error) {
 		return nil, err
 	}
 	if version.Format != format && version.Format != formatProvisional {
-		return nil, fmt.Errorf("its format is %d, this program knows %d: use a newer chronik", version.Format, formatProvisional)
+		return nil, fmt.Errorf("backup format %d is not supported (highest: %d): use a newer chronik", version.Format, formatProvisional)
 	}
 	c := new(Manifest)
 	if err := json.Unmarshal(e.Copy, c); err != nil {
@@ -159,14 +159,14 @@ func (c *Manifest) check() error {
 	partitions := make(map[string]int)
 	for _, t := range c.Topics {
 		if _, twice := partitions[t.Name]; twice || t.Name == "" {
-			return fmt.Errorf("topic %q is there twice or has no name", t.Name)
+			return fmt.Errorf("topic %q is listed twice or has no name", t.Name)
 		}
 		partitions[t.Name] = len(t.Partitions)
 		for i, p := range t.Partitions {
 			at := int64(0)
 			for _, f := range p.Files {
 				if !filepath.IsLocal(f.Path) || f.From < at || f.To <= f.From || f.To > p.End || f.Bytes <= 0 {
-					return fmt.Errorf("partition %d of topic %q: file %q does not fit in", i, t.Name, f.Path)
+					return fmt.Errorf("partition %d of topic %q: file %q has an invalid path, size or offset range", i, t.Name, f.Path)
 				}
 				at = f.To
 			}
@@ -178,7 +178,7 @@ func (c *Manifest) check() error {
 	for _, g := range c.Groups {
 		for _, o := range g.Offsets {
 			if o.Partition < 0 || int(o.Partition) >= partitions[o.Topic] {
-				return fmt.Errorf("group %q has an offset for partition %d of topic %q, which is not there", g.Name, o.Partition, o.Topic)
+				return fmt.Errorf("group %q has an offset for partition %d of topic %q, which the backup lacks", g.Name, o.Partition, o.Topic)
 			}
 		}
 	}

@@ -33,17 +33,17 @@ func Backup(ctx context.Context, client *kgo.Client, dir string, o BackupOptions
 	if err != nil {
 		return s, err
 	}
-	defer store.Close() //nolint:errcheck // it only lets others write
+	defer store.Close() //nolint:errcheck // it only releases the lock
 	c := &copier{cluster: newCluster(client, o.Progress), store: store, only: o.Topics}
 	if err := c.run(ctx); err != nil {
 		if vfs.IsFull(err) {
-			return s, fmt.Errorf("the disk of %s is full: %w; earlier copies are as they were, and the next run goes on from here", dir, err)
+			return s, fmt.Errorf("the disk of %s is full: %w; earlier backups are intact; free disk space and run the command again to resume", dir, err)
 		}
 		return s, err
 	}
 	removed, err := store.Trim(o.Keep)
 	if err != nil {
-		return s, fmt.Errorf("the copy is whole, but what is not needed any more could not be removed: %w", err)
+		return s, fmt.Errorf("the backup is complete, but removing obsolete files failed: %w", err)
 	}
 	s = summaryOf(c.name, c.manifest)
 	s.Removed = removed

@@ -45,7 +45,7 @@ func summaryOf(name string, c *archive.Manifest) Summary {
 func (s *Summary) Contents() string {
 	all := fmt.Sprintf("%s, %s, %s, %s", cli.Count(s.Topics, "topic"), cli.Count(s.Records, "record"), cli.BytesText(s.Bytes), cli.Count(s.Groups, "group"))
 	if s.Users+s.ACLs > 0 {
-		all += fmt.Sprintf(", %s, %s", cli.Count(s.Users, "user"), cli.Count(s.ACLs, "rule"))
+		all += fmt.Sprintf(", %s, %s", cli.Count(s.Users, "user"), cli.Count(s.ACLs, "ACL"))
 	}
 	return all
 }
@@ -56,10 +56,10 @@ func openArchive(dir string) (*archive.Archive, []string, error) {
 	store := archive.Open(vfs.OS(), dir)
 	names, err := store.Names()
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, fmt.Errorf("there is no directory %s", dir)
+		return nil, nil, fmt.Errorf("directory %s does not exist", dir)
 	}
 	if err == nil && len(names) == 0 {
-		err = fmt.Errorf("%s has no whole copy; 'chronik backup %s' makes one", dir, dir)
+		err = fmt.Errorf("%s has no complete backup; create one with 'chronik backup %s'", dir, dir)
 	}
 	return store, names, err
 }
@@ -118,7 +118,7 @@ func Check(ctx context.Context, dir string, out io.Writer) (backups int, bytes i
 		}
 	}
 	if len(bad) > 0 {
-		return 0, 0, fmt.Errorf("%d of %d copies are damaged: %v; the next backup into a new directory is whole again", len(bad), len(names), bad)
+		return 0, 0, fmt.Errorf("%d of %d backups are corrupt: %v; back up to a new directory to get an intact one", len(bad), len(names), bad)
 	}
 	return len(names), bytes, nil
 }

@@ -238,7 +238,7 @@ func (c *progress) report(out io.Writer) (end func()) {
 				return
 			}
 			n, bytes := c.offsets.Load(), c.bytes.Load()
-			fmt.Fprintf(out, "%d %% of %s, %s, %s a second\n", min(n*100/max(c.all, 1), 100), cli.Count(c.all, "record"), cli.BytesText(bytes),
+			fmt.Fprintf(out, "%d%% of %s, %s, %s/s\n", min(n*100/max(c.all, 1), 100), cli.Count(c.all, "record"), cli.BytesText(bytes),
 				cli.BytesText((bytes-last)/int64(progressInterval/time.Second)))
 			last = bytes
 		}

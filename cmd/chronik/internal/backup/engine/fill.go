@@ -85,7 +85,7 @@ func (f *filler) run(ctx context.Context) error {
 }
 
 func (f *filler) foreignWrite() error {
-	return fmt.Errorf("somebody else writes to topic %q while it is restored: stop them, delete the topic, and run the command again", f.name())
+	return fmt.Errorf("another client wrote to topic %q during the restore: stop that client, delete the topic, and run the command again", f.name())
 }
 
 // findEnd looks up how many records an earlier run has written, and the last of them.
@@ -217,7 +217,7 @@ func (f *filler) produce(ctx context.Context, b batch.Batch, at int64) error {
 		}
 		r := resp.(*kmsg.ProduceResponse)
 		if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-			return errors.New("the broker's answer names no partition")
+			return errors.New("the broker's response has no partition")
 		}
 		got := r.Topics[0].Partitions[0]
 		err = kerr.ErrorForCode(got.ErrorCode)

@@ -60,12 +60,12 @@ func PlanRestore(dir string, o RestoreOptions) (*Plan, error) {
 	name := names[len(names)-1]
 	if o.Name != "" {
 		if name = o.Name; !slices.Contains(names, name) {
-			return nil, cli.Usagef("%s has no copy %q; it has %s", dir, name, strings.Join(names, ", "))
+			return nil, cli.Usagef("%s has no backup %q; it has %s", dir, name, strings.Join(names, ", "))
 		}
 	}
 	c, err := store.Load(name)
 	if err != nil {
-		return nil, fmt.Errorf("%w; --copy names an earlier one", err)
+		return nil, fmt.Errorf("%w; select an earlier backup with --copy", err)
 	}
 	var all []string
 	for _, t := range c.Topics {
@@ -73,7 +73,7 @@ func PlanRestore(dir string, o RestoreOptions) (*Plan, error) {
 	}
 	for _, t := range o.Topics {
 		if !slices.Contains(all, t) {
-			err := fmt.Errorf("copy %s has no topic %q", name, t)
+			err := fmt.Errorf("backup %s has no topic %q", name, t)
 			if near := text.Nearest(t, all); near != "" {
 				err = fmt.Errorf("%w, did you mean %q?", err, near)
 			}
@@ -141,8 +141,8 @@ func (r *restorer) prepare(ctx context.Context) error {
 		}
 	}
 	if len(taken) > 0 {
-		return fmt.Errorf("%s there already: %s; delete them, choose others with --topic, or restore beside them with --prefix",
-			verb(len(taken), "topic is", "topics are"), strings.Join(taken, ", "))
+		return fmt.Errorf("%s: %s; delete them, select others with --topic, or restore under other names with --prefix",
+			verb(len(taken), "topic already exists", "topics already exist"), strings.Join(taken, ", "))
 	}
 	for _, g := range r.manifest.Groups {
 		if _, err := cli.OffsetsBefore(ctx, r.admin, r.opts.Prefix+g.Name); err != nil {

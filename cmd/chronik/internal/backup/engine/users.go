@@ -31,7 +31,7 @@ func (c *cluster) skipIfUnavailable(what string, err error) error {
 	return err
 }
 
-var errNoKeys = errors.New("this cluster does not tell what it keeps of passwords")
+var errNoKeys = errors.New("this cluster does not export SCRAM credentials")
 
 // users returns all users with their keys, nil if there are none.
 func (c *cluster) users(ctx context.Context) (all []archive.User, err error) {
@@ -94,7 +94,7 @@ func (c *copier) copyAccess(ctx context.Context) error {
 	if c.manifest.ACLs, err = c.acls(ctx); errors.Is(err, cli.ErrNoACLs) {
 		return nil // The cluster has no ACLs to copy.
 	} else if err != nil {
-		err = c.skipIfUnavailable("rules", err)
+		err = c.skipIfUnavailable("ACLs", err)
 	}
 	return err
 }
@@ -107,8 +107,8 @@ func (r *restorer) restoreAccess(ctx context.Context) error {
 		}
 	}
 	if err := r.addACLs(ctx); err != nil {
-		if err := r.skipIfUnavailable("rules", err); err != nil {
-			return fmt.Errorf("rules: %w", err)
+		if err := r.skipIfUnavailable("ACLs", err); err != nil {
+			return fmt.Errorf("ACLs: %w", err)
 		}
 	}
 	return nil

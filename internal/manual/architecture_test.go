@@ -4,11 +4,15 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
+
+// describedAsAGroup matches the packages that the code map does not list one by one.
+var describedAsAGroup = regexp.MustCompile(`^(chaos/|bench/|actors/broker/integration/|cmd/chronik/internal/[^/]+$)|test$`)
 
 // Every package is named in ARCHITECTURE.md.
 func TestArchitectureNamesEveryPackage(t *testing.T) {
@@ -29,8 +33,7 @@ func TestArchitectureNamesEveryPackage(t *testing.T) {
 			if rel == "." {
 				rel = "chronik"
 			}
-			top, _, _ := strings.Cut(rel, string(filepath.Separator))
-			if !strings.Contains(string(doc), "`"+rel+"`") && top != "chaos" && top != "bench" && top != "examples" {
+			if !strings.Contains(string(doc), "`"+rel+"`") && !describedAsAGroup.MatchString(filepath.ToSlash(rel)) {
 				t.Errorf("package %s is not in ARCHITECTURE.md", rel)
 			}
 		}

@@ -19,7 +19,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/cmd/chronik/internal/access"
-	"chronik/protocol/text"
 )
 
 // ConnectionGroup is the title of the flags that select a cluster and authenticate to it.
@@ -35,7 +34,7 @@ type AccessFlags struct {
 
 	Made *access.Client // cached by Client
 
-	cmd     *cobra.Command // receives warnings; may be nil
+	cmd     *cobra.Command // receives the file's other keys; may be nil
 	api     api
 	address *string // the value of --bootstrap or --admin
 	target  *target // cached by resolve, because a file may be a pipe
@@ -74,9 +73,6 @@ func (f *AccessFlags) resolve(a api, address string) (*target, error) {
 	}
 	t, err := chooseTarget(a, address, file)
 	if err == nil && f.cmd != nil {
-		if t.warning != "" {
-			text.Fprintf(f.cmd.ErrOrStderr(), "warning: %s\n", t.warning)
-		}
 		err = applyOtherKeys(f.cmd, &t.file)
 	}
 	if err != nil {

@@ -21,9 +21,8 @@ const TargetHelp = `The first of these that names a cluster decides which cluste
   4. the profile selected with 'chronik profile use'
   5. ` + DefaultBootstrap + ` for Kafka and ` + DefaultAdmin + ` for the admin API
 
-A file on the command line always supplies the TLS and SASL settings. A file from the
-environment supplies them for another address only if it lists that address, lists none,
-or names its own CA. The selected profile supplies them only for addresses it lists.
+A file that the command line or the environment names always supplies the TLS and SASL
+settings. The selected profile supplies them only for addresses that it lists.
 
 If a file lists brokers but no admin API (` + access.AdminServers + `), a command tries
 CHRONIK_ADMIN or port ` + DefaultAdminPort + `, and fails if that node belongs to another cluster.`
@@ -97,7 +96,6 @@ type target struct {
 	source    string       // where they come from, for messages
 	file      settingsFile // empty if no file applies
 	guessed   bool         // the admin API is not known to belong to the file's cluster
-	warning   string
 }
 
 // chooseTarget applies the rule in TargetHelp. flag is the value of --bootstrap or --admin.
@@ -107,7 +105,11 @@ func chooseTarget(a api, flag string, file settingsFile) (target, error) {
 		t.addresses, t.source = a.fromEnvironment(), a.variable
 	}
 	if t.addresses != "" {
-		return t.withoutForeignFile(a)
+		// Nobody asked for the selected profile here, so its credentials go only to its own addresses.
+		if file.origin == selected && (file.Settings[a.key] == "" || !file.lists(a, t.addresses)) {
+			t.file = settingsFile{}
+		}
+		return t, nil
 	}
 	if file.origin == selected && kafkaAPI.fromEnvironment()+adminAPI.fromEnvironment() != "" {
 		t.file = settingsFile{} // the environment names a cluster, if only its other API
@@ -121,24 +123,6 @@ func chooseTarget(a api, flag string, file settingsFile) (target, error) {
 		return t, fmt.Errorf("%s has no %s: add it, or give --bootstrap", file.name, a.key)
 	default:
 		return t.withGuessedAdmin()
-	}
-	return t, nil
-}
-
-// withoutForeignFile keeps a file's credentials from being sent to another cluster's address.
-func (t target) withoutForeignFile(a api) (target, error) {
-	file := t.file
-	switch {
-	case file.origin == selected && file.Settings[a.key] != "" && file.lists(a, t.addresses):
-	case file.origin == selected:
-		t.file = settingsFile{}
-	case file.origin != inEnvironment, !file.namesCluster(), file.HasOwnCA(), file.lists(a, t.addresses):
-	case t.source == a.variable:
-		return t, fmt.Errorf("the environment names two clusters: %s is %s, which %s does not list; unset one, or give %s, --profile or --command-config",
-			a.variable, t.addresses, file.name, a.flag)
-	default:
-		t.file = settingsFile{}
-		t.warning = fmt.Sprintf("ignoring %s from the environment, which does not list %s; to use it anyway, give it with --profile or --command-config", file.name, t.addresses)
 	}
 	return t, nil
 }

@@ -15,7 +15,7 @@ PREFIX         ?=
 PLATFORMS      ?=
 
 .DEFAULT_GOAL := help
-.PHONY: help build install release run test test-all sim planted race lint fmt generate check-generated fuzz-smoke cover bench bench-gate bench-login bench-peers footprint chaos-smoke chaos chaos-planted stability neighbours soak clients ci clean
+.PHONY: help build install release run test test-all sim planted race lint fmt generate docs check-generated fuzz-smoke cover bench bench-gate bench-login bench-peers footprint chaos-smoke chaos chaos-planted stability neighbours soak clients ci clean
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  %-16s %s\n", $$1, $$2}'
@@ -61,6 +61,10 @@ fmt: $(BIN)/gofumpt $(BIN)/golangci-lint ## format the code
 
 generate: ## regenerate generated files
 	go generate ./...
+
+docs: ## regenerate the pages in docs/reference
+	UPDATE_DOCS=1 go test -count 1 -run '^(TestReference|TestCompatibilityIsGenerated)' ./actors/serve/handlers ./actors/serve/httpapi/admin \
+		./cmd/chronik/monitoring ./cmd/chronik/internal/root ./cmd/chronik/internal/start
 
 check-generated: generate ## fail if generated files are not up to date
 	git diff --exit-code

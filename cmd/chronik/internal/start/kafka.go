@@ -38,40 +38,39 @@ var withoutEquivalent = []struct {
 
 // kafkaHint says what replaces a Kafka broker setting, whose words may be separated by dots, dashes
 // or underscores. spell formats the name of a Chronik setting. The hint is "" for any other name.
-// settable reports that the value can be set under another name, so ignoring it would lose it.
-func kafkaHint(name string, spell func(string) string) (hint string, settable bool) {
+func kafkaHint(name string, spell func(string) string) string {
 	key := strings.NewReplacer("-", ".", "_", ".").Replace(strings.ToLower(name))
 	key = kafkaUnits.Replace(kafkaPrefix.ReplaceAllString(key, ""))
 	for _, row := range new(settings).rows() {
 		if slices.Contains(strings.Fields(row.kafka), key) {
-			return "use " + spell(row.name), true
+			return "use " + spell(row.name)
 		}
 	}
 	for _, k := range topicconfig.Keys() {
 		if key != "" && (key == k.Name || key == k.Synonym) {
-			return "set " + k.Name + " on each topic with 'chronik topic create' or 'chronik topic alter'", true
+			return "set " + k.Name + " on each topic with 'chronik topic create' or 'chronik topic alter'"
 		}
 	}
 	for _, w := range withoutEquivalent {
 		if w.keys.MatchString(key) {
-			return w.hint, false
+			return w.hint
 		}
 	}
 	for _, k := range topicconfig.BrokerKeys() {
 		if key == k.Name && k.Dynamic {
-			return "set it on the running cluster with kafka-configs.sh --entity-type brokers", true
+			return "set it on the running cluster with kafka-configs.sh --entity-type brokers"
 		} else if key == k.Name {
-			return "it cannot be configured in Chronik", false
+			return "it cannot be configured in Chronik"
 		}
 	}
-	return "", false
+	return ""
 }
 
 // flagError is cli.FlagError with a hint for flags that are named after Kafka settings.
 func flagError(cmd *cobra.Command, err error) error {
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		name := unknown.GetSpecifiedName()
-		if hint, _ := kafkaHint(name, func(flag string) string { return "--" + flag }); hint != "" {
+		if hint := kafkaHint(name, func(flag string) string { return "--" + flag }); hint != "" {
 			return cli.WithHint(cmd, fmt.Errorf("--%s is a Kafka setting: %s", name, hint))
 		}
 	}

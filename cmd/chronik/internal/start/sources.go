@@ -36,7 +36,7 @@ type given struct{ value, source string }
 // else from the file that --config or CHRONIK_CONFIG names. The error lists every invalid value.
 func load(flags *pflag.FlagSet, environ []string) (*origins, error) {
 	o := &origins{from: make(map[string]string), meant: make(map[string]string), hints: make(map[string]string)}
-	variables, variablesErr := o.variables(flags, environ)
+	variables := o.variables(flags, environ)
 	config := flags.Lookup("config")
 	if v, ok := variables["config"]; ok && !config.Changed {
 		if err := config.Value.Set(v.value); err != nil {
@@ -44,7 +44,7 @@ func load(flags *pflag.FlagSet, environ []string) (*origins, error) {
 		}
 	}
 	file, err := loadFile(flags, config.Value.String())
-	errs := []error{variablesErr, err}
+	errs := []error{err}
 	flags.VisitAll(func(f *pflag.Flag) {
 		if f.Changed {
 			o.from[f.Name] = "--" + f.Name
@@ -69,10 +69,9 @@ func load(flags *pflag.FlagSet, environ []string) (*origins, error) {
 }
 
 // variables returns the settings in environ by flag. It skips empty variables, which is how Compose
-// files pass unset ones, and rejects Kafka's names for settable values.
-func (o *origins) variables(flags *pflag.FlagSet, environ []string) (map[string]given, error) {
+// files pass unset ones. Unknown variables are noted for a warning.
+func (o *origins) variables(flags *pflag.FlagSet, environ []string) map[string]given {
 	out := make(map[string]given)
-	var errs []error
 	for _, variable := range environ {
 		name, value, _ := strings.Cut(variable, "=")
 		if !strings.HasPrefix(name, cli.EnvPrefix) || slices.Contains(clientVariables, name) {
@@ -86,17 +85,13 @@ func (o *origins) variables(flags *pflag.FlagSet, environ []string) (map[string]
 			}
 			continue
 		}
-		hint, settable := kafkaHint(key, variableOf)
-		if settable && set {
-			errs = append(errs, fmt.Errorf("%s is a Kafka setting: %s", name, hint))
-			continue
-		}
+		hint := kafkaHint(key, variableOf)
 		o.unknown, o.hints[name] = append(o.unknown, name), hint
 		if near := nearestSetting(flags, key); near != "" && hint == "" {
 			o.meant[name] = variableOf(near)
 		}
 	}
-	return out, errors.Join(errs...)
+	return out
 }
 
 // variableOf returns the name of a flag's variable.
@@ -145,7 +140,7 @@ func loadFile(flags *pflag.FlagSet, path string) (map[string]given, error) {
 		switch {
 		case key == "config" || !isSetting(flags, key):
 			err := fmt.Errorf("config file %s: line %d: unknown key %q", path, node.Line, key)
-			if hint, _ := kafkaHint(key, func(name string) string { return name }); hint != "" {
+			if hint := kafkaHint(key, func(name string) string { return name }); hint != "" {
 				err = fmt.Errorf("%s is a Kafka setting: %s", source, hint)
 			} else if near := nearestSetting(flags, key); near != "" {
 				err = fmt.Errorf("%w, did you mean %q?", err, near)

@@ -12,8 +12,7 @@ import (
 	"chronik/wal/partlog"
 )
 
-// The topics of the workload. From the second one records go, by retention and
-// on request.
+// The workload's topics. Records of topicTrimmed are removed by retention and DeleteRecords.
 const (
 	topicPlain      = "plain"
 	topicTrimmed    = "trimmed"
@@ -21,7 +20,7 @@ const (
 	topicIdle       = "idle"  // its few records stay in spill files
 	topicPartitions = 2
 	idlePartitions  = 6
-	// retainedBytes is what retention leaves of a partition of the second one.
+	// retainedBytes is the retention.bytes of topicTrimmed.
 	retainedBytes = 3000
 )
 
@@ -29,7 +28,7 @@ const (
 type admin struct {
 	c     *clients
 	name  string
-	brief int // numbers topics that come and go
+	brief int // counts the short-lived topics
 	// trimmed is the highest offset below which it has asked to delete records, by partition.
 	trimmed [topicPartitions]int64
 }
@@ -49,7 +48,7 @@ func (a *admin) node() *node {
 	return nil
 }
 
-// create has a topic exist, then calls then.
+// create ensures that a topic exists, then calls then.
 func (a *admin) create(name string, partitions int, overrides []metafsm.Override, then func()) {
 	again := func() {
 		a.c.w.sim.After(100*time.Millisecond, a.name, func() { a.create(name, partitions, overrides, then) })
@@ -84,7 +83,7 @@ func isInternal(name string) bool {
 	return name == handlers.OffsetsTopic || name == handlers.TransactionsTopic
 }
 
-// prepare has the topics of the workload exist, once the cluster has the level that transactions
+// prepare creates the workload's topics, once the cluster has the feature level that transactions
 // need.
 func (a *admin) prepare(then func()) {
 	if n := a.node(); a.c.w.weather.transactions && (n == nil || n.Image.Load().Level() < metafsm.MaxLevel) {
@@ -94,7 +93,7 @@ func (a *admin) prepare(then func()) {
 	compacted := []metafsm.Override{{Key: "cleanup.policy", Value: "compact"}, {Key: "min.cleanable.dirty.ratio", Value: "0"}}
 	topics := []topicSpec{
 		{handlers.OffsetsTopic, offsetsPartitions, compacted},
-		{topicPlain, topicPartitions, []metafsm.Override{{Key: "retention.ms", Value: "3600000"}}}, // less than clocks are wrong
+		{topicPlain, topicPartitions, []metafsm.Override{{Key: "retention.ms", Value: "3600000"}}}, // less than the injected clock errors
 		{topicTrimmed, topicPartitions, []metafsm.Override{{Key: "retention.bytes", Value: fmt.Sprint(retainedBytes)}}},
 	}
 	if a.c.w.weather.compact {
@@ -133,8 +132,8 @@ func (a *admin) createAll(topics []topicSpec, then func()) {
 	a.create(t.name, t.partitions, t.overrides, func() { a.createAll(topics[1:], then) })
 }
 
-// change proposes a command at a node and goes on whatever becomes of it, also
-// if the node ends.
+// change proposes a command at a node and calls then regardless of the outcome, even if the node
+// exits.
 func (a *admin) change(n *node, cmd metafsm.Command, then func()) {
 	done := false
 	once := func() {
@@ -169,7 +168,7 @@ func (a *admin) turn() {
 	}
 }
 
-// write has some records go to a topic that will be deleted.
+// write produces records to a topic that will be deleted.
 func (a *admin) write(topic string) {
 	for index := range int32(2) {
 		s := &stream{c: a.c, name: fmt.Sprintf("producer/%s/%d", topic, index), topic: topic, index: index, id: -1}
@@ -222,8 +221,8 @@ func (a *admin) trim(index int32) {
 	})
 }
 
-// checkStart demands that no record has gone from the beginning of a partition unless somebody has
-// asked for it, or retention leaves enough. [history.check] does that for the keyed workload.
+// checkStart checks that the log start advanced only through DeleteRecords or as far as retention
+// allows. [history.check] does the same for the keyed workload.
 func (a *admin) checkStart(topic string, index int32, v *partlog.View) {
 	start := v.LogStart()
 	if start == 0 || topic == topicChangelog || topic == topicJournal || topic == topicTrimmed && start <= a.trimmed[index] {

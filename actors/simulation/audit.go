@@ -10,14 +10,14 @@ import (
 	"chronik/wal/partlog"
 )
 
-// A node serves from what it knows of its files, and only a start goes by the files alone. Few runs
-// have a start at the moment at which the two differ. So a checkpoint that follows trouble with the
-// disk is audited: a copy of the disk loses its power, and the replica is opened on it.
+// A running node serves from its in-memory view of its files; only a start relies on the files
+// alone. Few runs restart at a moment when the two differ. A checkpoint that follows a disk fault
+// is therefore audited: the disk is cloned, the clone is crashed, and the replica is opened on it.
 
-// shaken has the next checkpoint of each replica audited.
+// shaken schedules an audit of each replica's next checkpoint.
 func (n *node) shaken() { n.troubled, n.audited = true, nil }
 
-// checkpointed takes that a checkpoint of a replica is durable.
+// checkpointed is called when a replica's checkpoint is durable.
 func (n *node) checkpointed(shard uint64) {
 	if shard == metaShard || n.rotten == nil && (!n.troubled || slices.Contains(n.audited, shard)) {
 		return
@@ -26,11 +26,12 @@ func (n *node) checkpointed(shard uint64) {
 	n.after(0, "audit", func() { n.audit(shard) })
 }
 
-// audit demands that a start would find all that the checkpoint names, and nothing that is gone.
+// audit checks that a start would find everything that the checkpoint references, and no removed
+// record.
 func (n *node) audit(shard uint64) {
 	live := n.Shards.Replica(shard)
 	if live == nil || n.peer(shard) == nil || n.peer(shard).id != live.ReplicaID() || n.peer(shard).disk.image != nil {
-		return // it is on its way out, or a start would install a snapshot first
+		return // it is being removed, or a start would install a snapshot first
 	}
 	n.w.counts["checkpoint audited"]++
 	disk := n.mem.Clone()
@@ -44,7 +45,7 @@ func (n *node) audit(shard uint64) {
 	defer again.Close()    //nolint:errcheck // its disk is thrown away
 	found := n.readAll(again, " by a start after this checkpoint")
 	if n.rotten != nil {
-		return // to read would tell the node of damage that it has to find by itself
+		return // reading would reveal corruption that the node must find on its own
 	}
 	for _, id := range slices.Sorted(maps.Keys(found)) {
 		l := live.Log(id)
@@ -74,13 +75,13 @@ func (n *node) readAll(d *replica.Data, when string) map[uint64][]int64 {
 	return found
 }
 
-// offsetsOf returns those of a log's records. Only what damage has hit may be unreadable.
+// offsetsOf returns the offsets of a log's records. Only corrupted ranges may be unreadable.
 func (n *node) offsetsOf(partition uint64, v *partlog.View, when string) (offsets []int64) {
 	var read partlog.Read
 	defer read.Release()
 	for next := v.LogStart(); next < v.HighWatermark(); next = max(next+1, read.Next) {
 		if err := v.Read(&read, next, 8<<10, true, v.HighWatermark()); err != nil && !n.rotten.excuses(partition, next, err) && !n.rebuilds(partition, err) {
-			n.w.failf("%s: offset %d of %s, which no damage has hit, cannot be read%s: %v", n.name, next, n.PartitionName(partition), when, err)
+			n.w.failf("%s: offset %d of %s, which was not corrupted, cannot be read%s: %v", n.name, next, n.PartitionName(partition), when, err)
 			return offsets
 		}
 		for _, buf := range read.Bufs {
@@ -97,7 +98,7 @@ func (n *node) offsetsOf(partition uint64, v *partlog.View, when string) (offset
 	return offsets
 }
 
-// noLog is a write-ahead log with nothing behind the checkpoint.
+// noLog is a write-ahead log with no entries after the checkpoint.
 type noLog struct{}
 
 // SetCheckpoint implements replica.Log.

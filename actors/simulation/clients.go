@@ -14,7 +14,7 @@ import (
 	"chronik/wal/partlog"
 )
 
-// clients are everybody who uses the cluster.
+// clients holds all simulated clients.
 type clients struct {
 	w           *world
 	streams     []*stream
@@ -28,7 +28,7 @@ type clients struct {
 	keyed       *keyed
 	ops         []*clientOp
 	conns       map[connKey]*conn
-	last        bool // the time of faults is over: waits have no timer
+	last        bool // the fault phase is over: waits have no timer
 }
 
 type connKey struct {
@@ -47,7 +47,7 @@ type conn struct {
 	queue []*request
 }
 
-// request is a request under way.
+// request is an in-flight request.
 type request struct {
 	done   func(answer any, ok bool)
 	ended  bool
@@ -97,14 +97,14 @@ func (c *clients) deliver(client string, k *conn, n *node) {
 	c.w.guarded(n, func() { r.handle(reply) })
 }
 
-// clientOp is an operation in a node's hands.
+// clientOp is an operation that a node is processing.
 type clientOp struct {
 	commit.Op
 	c       *clients
 	n       *node
 	life    int
 	answers int
-	held    bool // by what stands for a request handler
+	held    bool // held by the simulated request handler
 	reply   func(any)
 }
 
@@ -120,7 +120,7 @@ func (o *clientOp) OpDone(*commit.Op) {
 	o.reply(outcome{e: handlers.ErrorOf(&o.Result), res: o.Result})
 }
 
-// outcome is what a client is told of an operation.
+// outcome is a client's response for an operation.
 type outcome struct {
 	e   *kerr.Error
 	res commit.Result
@@ -133,7 +133,7 @@ func (c *clients) newOp(n *node, reply func(any)) *clientOp {
 	return o
 }
 
-// crashed lets go of what a node cannot answer any more.
+// crashed drops the operations of a crashed node.
 func (c *clients) crashed(n *node) {
 	kept := c.ops[:0]
 	for _, o := range c.ops {
@@ -184,7 +184,7 @@ func (n *node) stamp(topic string, b batch.Batch) {
 	}
 }
 
-// pick returns a node to ask about a partition: mostly the one that leads.
+// pick returns the node to send a partition's request to, usually its leader.
 func (c *clients) pick(topic string, index int32) *node {
 	w := c.w
 	if w.rng.IntN(8) > 0 {
@@ -218,7 +218,7 @@ func (w *world) leaderOf(shard uint64) *node {
 
 // start begins the workload, once its topics exist.
 func (c *clients) start() {
-	id := int64(1) << 40 // the cluster gives lower ones
+	id := int64(1) << 40 // above the producer IDs that the cluster assigns
 	for _, topic := range []string{topicPlain, topicTrimmed} {
 		for index := range int32(topicPartitions) {
 			for k := range 2 {

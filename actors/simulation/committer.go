@@ -9,8 +9,8 @@ import (
 	"chronik/cluster/groupfsm"
 )
 
-// committer is a consumer group whose only client commits rising offsets of a
-// partition, and now and then asks for the committed one.
+// committer is a consumer group whose only client commits increasing offsets of one partition and
+// occasionally fetches the committed offset.
 type committer struct {
 	c              *clients
 	name           string
@@ -18,9 +18,9 @@ type committer struct {
 	topic          string
 	next           int64
 	known          int64   // the last one that was acknowledged or seen
-	tried          []int64 // those since whose outcome is not known
-	late           []int64 // those whose request may still be carried out
-	commits, reads int     // that were answered well
+	tried          []int64 // later commits with an unknown outcome
+	late           []int64 // commits whose request may still be executed
+	commits, reads int     // successful ones
 }
 
 func (k *committer) turn() {
@@ -104,7 +104,7 @@ func (k *committer) read(then func()) {
 	})
 }
 
-// seen checks an offset that was told as committed.
+// seen checks a fetched committed offset.
 func (k *committer) seen(offset int64) {
 	k.reads++
 	allowed := offset == k.known
@@ -114,7 +114,7 @@ func (k *committer) seen(offset int64) {
 		}
 	}
 	if !allowed {
-		k.c.w.failf("group %s: committed %d, then %d was told; tried since %v, late %v", k.group, k.known, offset, k.tried, k.late)
+		k.c.w.failf("group %s: committed %d, then fetched %d; tried since %v, late %v", k.group, k.known, offset, k.tried, k.late)
 	}
 	k.known, k.tried = offset, nil
 }

@@ -23,7 +23,7 @@ type consumer struct {
 	number int   // of the present fetch
 	asleep bool
 	calm   bool        // the present fetch has no timer
-	told   *kerr.Error // last
+	told   *kerr.Error // last error
 	at     string      // the node that was asked last
 }
 
@@ -70,7 +70,7 @@ func (k *consumer) turn() {
 // and, if there is nothing, waits for the shard's queue to wake it.
 func (k *consumer) fetch(n *node, number int, reply func(any)) {
 	if number != k.number {
-		return // the client has given up
+		return // the client has abandoned this fetch
 	}
 	h, l, e := n.find(k.topic, k.index)
 	if e == nil && h.LeaderEpoch(h.Role.Load()) < k.epoch {
@@ -95,7 +95,7 @@ func (k *consumer) fetch(n *node, number int, reply func(any)) {
 		return
 	}
 	if k.next < out.start {
-		reply(out) // out of range: the client goes on at the log's start
+		reply(out) // out of range: the client continues at the log start
 		return
 	}
 	k.asleep = true

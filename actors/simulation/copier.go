@@ -12,8 +12,8 @@ import (
 	"chronik/cluster/txnfsm"
 )
 
-// copying is the work on one partition of the input: each committed record is copied once,
-// whoever does it. There may be several copiers, of which only the newest lasts.
+// copying is the job of copying each committed record of one input partition exactly once. Several
+// copiers may run, but only the newest survives.
 type copying struct {
 	c      *clients
 	index  int32
@@ -21,8 +21,7 @@ type copying struct {
 	done   bool
 }
 
-// copier reads committed records, writes copies and commits how far it has got, all in one
-// transaction.
+// copier reads committed records, writes copies and commits its offset, all in one transaction.
 type copier struct {
 	txnProducer
 	of     *copying
@@ -43,13 +42,13 @@ func (k *copier) group() string { return "copiers" }
 
 func (k *copier) run() {
 	w := k.c.w
-	for k.number == k.of.newest { // else somebody else has taken over
+	for k.number == k.of.newest { // until a newer copier takes over
 		k.initialize()
 		k.in.next = k.position()
 		for k.copy() {
 			if k.number == k.of.newest && !w.calm && w.rng.IntN(12) == 0 {
 				w.counts["copier replaced"]++
-				k.of.begin() // while this one goes on
+				k.of.begin() // this copier keeps running
 			}
 		}
 		if k.of.done {
@@ -58,7 +57,7 @@ func (k *copier) run() {
 	}
 }
 
-// copy copies what there is. It returns false if the copier has to begin anew, or has ended.
+// copy copies the available records. It returns false if the copier must reinitialize or is done.
 func (k *copier) copy() bool {
 	w := k.c.w
 	records := k.in.read()
@@ -99,7 +98,7 @@ func (k *copier) copy() bool {
 	return true
 }
 
-// written tells if nothing more is written to the input.
+// written reports whether all writers of the input are done.
 func (c *clients) written() bool {
 	for _, x := range c.transactors {
 		if !x.done {
@@ -109,7 +108,7 @@ func (c *clients) written() bool {
 	return true
 }
 
-// askGroup has the group's coordinator answer; nil if it does not.
+// askGroup sends a request to the group coordinator. It returns nil without a response.
 func (k *copier) askGroup(handle func(n *node, reply func(kmsg.Response))) kmsg.Response {
 	n := k.c.pick(handlers.OffsetsTopic, groupfsm.PartitionFor(k.group(), offsetsPartitions))
 	resp, _ := k.c.call(k.name, n, 1500*time.Millisecond, func(reply func(any)) {
@@ -126,7 +125,7 @@ func (k *copier) askGroup(handle func(n *node, reply func(kmsg.Response))) kmsg.
 	return resp
 }
 
-// position returns how far the input was copied, once no transaction can change it.
+// position returns the committed input offset, once no transaction can change it.
 func (k *copier) position() int64 {
 	for {
 		req := kmsg.NewPtrOffsetFetchRequest()
@@ -144,7 +143,7 @@ func (k *copier) position() int64 {
 	}
 }
 
-// commitOffset makes how far the input was copied part of the transaction.
+// commitOffset commits the input offset as part of the transaction.
 func (k *copier) commitOffset(offset int64) bool {
 	if !k.modern && !k.addOffsets() {
 		return false
@@ -186,7 +185,7 @@ func (k *copier) commitOffset(offset int64) bool {
 	return false
 }
 
-// addOffsets has an older client add the group's partition to its transaction.
+// addOffsets adds the group's partition to the transaction, as older clients must.
 func (k *copier) addOffsets() bool {
 	for range tries {
 		req := kmsg.NewPtrAddOffsetsToTxnRequest()

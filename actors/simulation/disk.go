@@ -8,12 +8,12 @@ import (
 	"chronik/wal/vfs"
 )
 
-// writes says what a job's writes may meet, beside a power cut.
+// writes is the kind of write errors that a job tolerates, apart from a power loss.
 type writes uint8
 
 const (
-	mustBeTaken  writes = 1 + iota // an error would end the node
-	mayBeRefused                   // it is tried again
+	mustBeTaken  writes = 1 + iota // a write error would stop the node
+	mayBeRefused                   // failed writes are retried
 )
 
 // writers are the jobs that write files.
@@ -22,16 +22,16 @@ var writers = map[string]writes{
 	"start": mustBeTaken, "stop": mustBeTaken, "succeed": mustBeTaken, "recall": mustBeTaken, "forgot": mustBeTaken, "replicas": mustBeTaken,
 }
 
-// mount is a disk as a process has it.
+// mount is a process's view of its disk.
 type mount struct {
 	fs *vfs.Fault
-	// Its faults that last; nil for none.
+	// Persistent faults; nil for none.
 	unread  *vfs.Injected // see [damage]
-	cramped *vfs.Injected // no room for a new node.json until Raft starts
+	cramped *vfs.Injected // no space for a new node.json until Raft starts
 	sticky  *vfs.Injected // directories of replicas cannot be removed until faults end
 
 	troubled bool     // see audit.go
-	audited  []uint64 // shards, since then
+	audited  []uint64 // shards audited since the last disk fault
 }
 
 func (n *node) mountDisk() {
@@ -39,8 +39,8 @@ func (n *node) mountDisk() {
 	n.mem.SetClock(w.sim.Now)
 	n.fs = vfs.NewFault(n.mem.Boot())
 	n.refuseReads()
-	// A node that has to note who it is cannot do without room, and says so.
-	// One of two has to: it gets a new copy of the metadata after a stop.
+	// A node that must write its identity cannot start on a full disk, and reports that. A node of
+	// a two-node cluster must, because it gets a new metadata replica after a stop.
 	if n.served && n != w.operator.mending && !n.released && (n.full || w.weather.full && !w.calm && w.rng.IntN(4) == 0) {
 		err := []error{syscall.ENOSPC, syscall.EDQUOT}[w.rng.IntN(2)]
 		w.happens("start without room", n, err.Error())
@@ -52,7 +52,7 @@ func (n *node) mountDisk() {
 	}
 }
 
-// healDisk ends the faults of a disk, but for damage.
+// healDisk ends all disk faults except corruption.
 func (n *node) healDisk() {
 	n.slow = 0
 	if n.setFull(false); n.up && n.sticky != nil {
@@ -64,14 +64,14 @@ func (n *node) diskDelay() time.Duration {
 	return n.w.delay(2*time.Millisecond) + n.slow/2 + n.w.delay(n.slow)
 }
 
-// disturbed draws if the next step of a job that writes files meets a fault.
-// None meets a node that has said why it ends: it says nothing more, and the job would wait for its end.
+// disturbed draws whether the next step of a writing job gets a fault. An exiting node gets none:
+// it reports no further errors, so the job would wait for the exit.
 func (n *node) disturbed() bool {
 	return !n.ending && !n.w.calm && n.w.weather.writes && n.w.rng.IntN(8) == 0
 }
 
-// writing runs a step of a job that writes files. Now and then its disk refuses some of that or takes a part
-// of it, or the power goes between two of its operations.
+// writing runs a step of a job that writes files. Sometimes a write fails or is torn, or power is
+// lost between two operations.
 func (n *node) writing(job func()) {
 	w := n.w
 	if !n.disturbed() {
@@ -91,8 +91,8 @@ func (n *node) writing(job func()) {
 	}
 }
 
-// powerMayFail runs a step of a job that writes files. Now and then the power goes between two of
-// its operations.
+// powerMayFail runs a step of a job that writes files. Sometimes power is lost between two
+// operations.
 func (n *node) powerMayFail(job func()) {
 	if n.w.weather.crash && n.disturbed() {
 		n.losingPower(func() { n.w.guarded(n, job) })
@@ -101,7 +101,7 @@ func (n *node) powerMayFail(job func()) {
 	}
 }
 
-// mayLosePower now and then has the power go within a time, while something has just been done.
+// mayLosePower sometimes schedules a power loss within the given time.
 func (n *node) mayLosePower(within time.Duration) {
 	if w := n.w; w.weather.crash && !w.calm && w.rng.IntN(3) == 0 {
 		n.after(w.delay(within), "power", func() {
@@ -120,7 +120,7 @@ func (n *node) losingPower(job func()) {
 	}
 }
 
-// meeting runs a job under a rule.
+// meeting runs a job with a fault rule installed.
 func (n *node) meeting(what string, rule vfs.Rule, job func()) {
 	n.fs.Reseed(n.w.rng.Uint64())
 	fault := n.fs.Inject(rule)
@@ -131,7 +131,7 @@ func (n *node) meeting(what string, rule vfs.Rule, job func()) {
 	}
 }
 
-// setFull has the disk of the log be nearly full, or not any more.
+// setFull sets whether the log's disk is nearly full.
 func (n *node) setFull(full bool) {
 	n.full = full
 	for _, m := range n.w.nodes {

@@ -8,7 +8,7 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// chaos breaks something and comes again.
+// chaos injects a random fault and reschedules itself.
 func (w *world) chaos() {
 	if w.calm || w.err != nil {
 		return
@@ -19,11 +19,11 @@ func (w *world) chaos() {
 	w.sim.After(w.delay(550*time.Millisecond), "chaos", w.chaos)
 }
 
-// fault is something that can meet a node at any moment.
+// fault is a fault that can hit a node at any time.
 type fault struct {
 	name   string
-	likely func(*world) bool   // in this run
-	strike func(*world, *node) // if it can
+	likely func(*world) bool   // whether to inject it in this run
+	strike func(*world, *node) // injects it if possible
 }
 
 var faults = []fault{
@@ -37,7 +37,7 @@ var faults = []fault{
 	{"stop", func(w *world) bool { return w.weather.stops }, (*world).restart},
 }
 
-// blackout takes the power from all nodes.
+// blackout cuts the power of all nodes.
 func (w *world) blackout(*node) {
 	for _, n := range w.nodes {
 		if n.up {
@@ -52,7 +52,7 @@ func (w *world) blackout(*node) {
 	}
 }
 
-// usurp has one of a node's replicas stand for election, as if its leader had been silent.
+// usurp makes one of a node's replicas start an election, as after an election timeout.
 func (w *world) usurp(n *node) {
 	if n.up && len(n.shards) > 0 {
 		w.meets("election", n)
@@ -63,7 +63,7 @@ func (w *world) usurp(n *node) {
 	}
 }
 
-// lasts has a fault end within a time, unless all have ended before.
+// lasts schedules the end of a fault, unless the fault phase ends first.
 func (w *world) lasts(most time.Duration, end func()) {
 	w.sim.After(w.delay(most), "over", func() {
 		if !w.calm {
@@ -84,7 +84,7 @@ func (w *world) fill(n *node) {
 	w.lasts(1500*time.Millisecond, func() { n.setFull(false) })
 }
 
-// restart stops a node in order and starts it again.
+// restart shuts a node down gracefully and starts it again.
 func (w *world) restart(n *node) {
 	if n.serves() && !n.stopping && !n.ending {
 		w.meets("stop", n)
@@ -92,7 +92,7 @@ func (w *world) restart(n *node) {
 	}
 }
 
-// reboot starts a node again, now and then at another address, as a container is.
+// reboot starts a node again, sometimes at a new address, like a container.
 func (n *node) reboot() {
 	if w := n.w; !n.up && w.weather.addresses && w.rng.IntN(2) == 0 {
 		w.happens("other address", n, "")
@@ -101,7 +101,7 @@ func (n *node) reboot() {
 	n.boot()
 }
 
-// disturbFormation has some faults meet nodes before there is a cluster, or while it comes to be.
+// disturbFormation injects faults before and during cluster bootstrap.
 func (w *world) disturbFormation() {
 	for range 1 + w.rng.IntN(3) {
 		n, cut := w.nodes[w.rng.IntN(len(w.nodes))], w.rng.IntN(3) > 0
@@ -116,7 +116,7 @@ func (w *world) disturbFormation() {
 	}
 }
 
-// victim returns a node for the next fault, half of the time one to which something rare happens.
+// victim returns the node for the next fault. Half of the time it prefers one in a rare state.
 func (w *world) victim() *node {
 	all := w.members()
 	if image := w.image(); image != nil && w.rng.IntN(2) == 0 {
@@ -130,21 +130,21 @@ func (w *world) victim() *node {
 	return all[w.rng.IntN(len(all))]
 }
 
-// setClock has a machine's clock be hours off for a while, also beyond a start. If the clocks of
-// most nodes were, that would be the time.
+// setClock temporarily sets one machine's clock off by hours, also across a restart. Only one clock
+// is wrong at a time, because the majority defines the cluster's time.
 func (w *world) setClock(n *node) {
 	if slices.ContainsFunc(w.nodes, func(m *node) bool { return m.clock.Off != 0 }) {
 		return
 	}
 	w.meets("clock set", n)
 	n.clock.Off = time.Duration(w.rng.IntN(11)-5) * time.Hour
-	if len(w.members()) < 3 { // nobody could tell a node that its machine has started with a clock that is ahead
+	if len(w.members()) < 3 { // without a majority of peers, a node cannot detect that it booted with a clock that is ahead
 		n.clock.Off = -n.clock.Off.Abs()
 	}
 	w.lasts(3*time.Second, func() { n.clock.Off = 0 })
 }
 
-// powerCut ends a node, which starts again later.
+// powerCut crashes a node and schedules its restart.
 func (w *world) powerCut(n *node) {
 	if !n.up {
 		return
@@ -154,7 +154,7 @@ func (w *world) powerCut(n *node) {
 	w.sim.After(w.delay(1500*time.Millisecond), "boot", n.reboot)
 }
 
-// isolate cuts a node off for a while, in one or both directions, from some.
+// isolate temporarily partitions a node from some or all peers, in one or both directions.
 func (w *world) isolate(n *node) {
 	w.meets("isolation", n)
 	var cut [][2]int

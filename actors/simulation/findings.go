@@ -11,10 +11,11 @@ import (
 	"chronik/wal/vfs"
 )
 
-// findingWithin is how soon the doctor has to name a fault that lasts, and to be quiet after it.
+// findingWithin is the time within which the doctor must report a persistent fault, and clear the
+// finding afterwards.
 const findingWithin = 20 * time.Second
 
-// findings returns what 'chronik doctor check' would say, causes first.
+// findings returns what 'chronik doctor check' would report, causes first.
 func (w *world) findings() []adminapi.Finding {
 	var told []*adminapi.Diagnosis
 	for _, n := range w.members() {
@@ -27,22 +28,22 @@ func (w *world) findings() []adminapi.Finding {
 	return doctor.Merge(told)
 }
 
-// siege is one fault that lasts, and what has to come of it.
+// siege is a persistent fault and its expected findings.
 type siege struct {
 	what    string
 	set     func(on bool)
 	kind    string   // of the first finding
-	subject string   // of it; empty: any, if it is found on the node
+	subject string   // of the first finding; empty: any subject, if the finding is on the node
 	follows []string // kinds of findings that it may lead to
 	copes   func() bool
 }
 
-// besiege has one fault last in a cluster that is whole. The doctor has to name it and blame nothing
-// else, and the cluster has to cope.
+// besiege injects one persistent fault into a healthy cluster. The doctor must report it and
+// nothing unrelated, and the cluster must keep working.
 func (w *world) besiege() bool {
-	// The doctor looks once a second: it may have yet to hear that a disk was full a moment ago.
+	// The doctor samples once a second, so it may not yet know that a disk was just full.
 	roomy := func() bool { return !slices.ContainsFunc(w.members(), func(n *node) bool { return n.DiskFull() }) }
-	if !w.soon("all copies are there, on disks with room", findingWithin, func() bool { return w.redundant() && roomy() }) || !w.quiet() {
+	if !w.soon("all replicas are present and no disk is full", findingWithin, func() bool { return w.redundant() && roomy() }) || !w.quiet() {
 		return false
 	}
 	all := w.members()
@@ -56,22 +57,22 @@ func (w *world) besiege() bool {
 		found := w.findings()
 		for i := range found {
 			if f := &found[i]; f.Kind != s.kind && !slices.Contains(s.follows, f.Kind) {
-				w.failf("the doctor takes %s of %s for: %s", s.what, n.name, f.Problem)
+				w.failf("the doctor misreports %s of %s as: %s", s.what, n.name, f.Problem)
 			}
 		}
 		return len(found) > 0 && found[0].Kind == s.kind && (found[0].Subject == s.subject || s.subject == "" && slices.Equal(found[0].Nodes, []int32{id}))
 	}
-	if !w.soon("the doctor names "+s.what+" of "+n.name, findingWithin, named) || !w.soon("the cluster copes with "+s.what+" of "+n.name, findingWithin, s.copes) {
+	if !w.soon("the doctor reports "+s.what+" of "+n.name, findingWithin, named) || !w.soon("the cluster copes with "+s.what+" of "+n.name, findingWithin, s.copes) {
 		return false
 	}
 	if !w.groupsGetOn() {
 		return false
 	}
 	s.set(false)
-	return w.soon("the cluster is whole again", findingWithin, func() bool { return w.serves() == "" && len(w.findings()) == 0 })
+	return w.soon("the cluster has recovered", findingWithin, func() bool { return w.serves() == "" && len(w.findings()) == 0 })
 }
 
-// The faults that may last, in the order of [world.sieges].
+// The persistent faults, in the order of [world.sieges].
 const (
 	deadNode = 1 + iota
 	cutLink
@@ -124,7 +125,7 @@ func (w *world) sieges(n, other *node) [siegeKinds]siege {
 	}
 }
 
-// setSlow has each fsync take most of a second, also the one by which a node tries an idle disk.
+// setSlow makes each fsync take 600 ms, including the probe of an idle disk.
 func (n *node) setSlow(on bool) {
 	if n.slow = 0; on {
 		n.slow = 600 * time.Millisecond
@@ -132,19 +133,19 @@ func (n *node) setSlow(on bool) {
 	}
 }
 
-// grownWithout tells if a node that has joined has shards to lead, and demands that none from an id on
-// has a replica on one that had died before.
+// grownWithout reports whether a new node has received its shards. It fails the run if a shard with
+// an ID of at least from has a replica on the dead node.
 func (w *world) grownWithout(dead int32, from uint64) bool {
 	image := w.image()
 	for _, s := range image.Shards() {
 		if _, member := s.Replica(dead); member && s.ID >= from {
-			w.failf("shard %d was made with a replica on node %d, which had died before", s.ID, dead)
+			w.failf("shard %d was created with a replica on node %d, which was already dead", s.ID, dead)
 		}
 	}
 	return len(image.Brokers()) == len(w.members()) && len(placement.MissingShards(image, params)) == 0
 }
 
-// led tells if each node that runs knows who leads each shard, and is right.
+// led reports whether every running node knows the correct leader of every shard.
 func (w *world) led() bool {
 	for _, n := range w.members() {
 		if !n.up {

@@ -15,8 +15,8 @@ type place struct {
 // String returns topic/index.
 func (p place) String() string { return fmt.Sprintf("%s/%d", p.topic, p.index) }
 
-// ledger is what clients were told, to be compared with the logs. The ideas are
-// those of chaos/history, which is for black boxes only.
+// ledger records the responses that clients received, for comparison with the logs. It follows the
+// approach of chaos/history, which supports only black-box tests.
 type ledger struct {
 	w       *world
 	items   []*item
@@ -50,8 +50,8 @@ func (l *ledger) acked(it *item) {
 	l.w.counts["records acknowledged"] += it.n
 }
 
-// delivered checks what a consumer was given: every offset once, and always
-// the same record there.
+// delivered checks a consumer's records: every offset arrives once and always holds the same
+// record.
 func (l *ledger) delivered(p place, from int64, records []record) {
 	seen := l.read[p]
 	if seen == nil {
@@ -60,7 +60,7 @@ func (l *ledger) delivered(p place, from int64, records []record) {
 	}
 	for _, r := range records {
 		if r.offset != from {
-			l.w.failf("%v: offset %d is delivered where %d is due", p, r.offset, from)
+			l.w.failf("%v: offset %d is delivered instead of %d", p, r.offset, from)
 			return
 		}
 		from++
@@ -72,8 +72,8 @@ func (l *ledger) delivered(p place, from int64, records []record) {
 	}
 }
 
-// check compares a partition's replicas with each other and with what clients
-// were told. All faults are over and everything is applied.
+// check compares a partition's replicas with each other and with the clients' responses. It runs
+// after all faults have ended and everything is applied.
 func (l *ledger) check(p place, views []*partlog.View) {
 	var logs [][]record
 	for i, v := range views {
@@ -105,12 +105,12 @@ func (l *ledger) checkLog(p place, start int64, log []record) {
 	last := make(map[*stream]*item)
 	for i, r := range log {
 		if r.offset != start+int64(i) {
-			l.w.failf("%v: offsets are not dense: %d is in the place of %d", p, r.offset, start+int64(i))
+			l.w.failf("%v: offset gap: found %d, expected %d", p, r.offset, start+int64(i))
 			return
 		}
 		it := l.byValue[r.value]
 		if it == nil || it.s.topic != p.topic || it.s.index != p.index {
-			l.w.failf("%v: offset %d holds record %d, which nobody sent here", p, r.offset, r.value)
+			l.w.failf("%v: offset %d holds record %d, which was never sent to this partition", p, r.offset, r.value)
 			return
 		}
 		if at, twice := found[r.value]; twice {
@@ -122,7 +122,7 @@ func (l *ledger) checkLog(p place, start int64, log []record) {
 			l.w.failf("%v: record %d was answered %v and is at offset %d", p, r.value, it.answer, r.offset)
 		}
 		if before := last[it.s]; before != nil && before.order > it.order && (it.s.id >= 0 || it.firm() && before.firm()) {
-			l.w.failf("%v: record %d stands behind record %d of its producer, which was sent later", p, r.value, before.first)
+			l.w.failf("%v: record %d follows record %d of its producer, which was sent later", p, r.value, before.first)
 		}
 		last[it.s] = it
 		if was, ok := l.read[p][r.offset]; ok && was != r.value {
@@ -132,8 +132,8 @@ func (l *ledger) checkLog(p place, start int64, log []record) {
 	l.checkItems(p, start, found)
 }
 
-// firm tells if the order of the batch among those of its producer is fixed,
-// although the producer is not idempotent.
+// firm reports whether the batch has a defined order among its producer's batches, even if the
+// producer is not idempotent.
 func (it *item) firm() bool { return !it.loose && !it.again }
 
 // checkItems looks for every acknowledged record at its offset.

@@ -17,16 +17,16 @@ import (
 	"chronik/wal/vfs"
 )
 
-// drive is a node's disk: its files, and beside them the model of its write-ahead log. A file
-// stands for that one, so that it is gone when its directory is emptied.
+// drive is a node's disk: its files and the model of its write-ahead log. A placeholder file
+// represents the log, so that emptying the directory loses it.
 type drive struct {
 	mem      *vfs.Mem
 	journal  *journal
 	restored bool     // from an old copy
 	rotten   *damage  // nil for none
-	scarred  []string // files that have had a bit flip; a second one would be another fault
-	served   bool     // a start of this node has come to its end
-	released bool     // its last stop was that of one of two nodes
+	scarred  []string // files that have had a bit flip; a second flip would be a different fault
+	served   bool     // the node has completed a start
+	released bool     // it last stopped as one node of a two-node cluster
 }
 
 // journal is the model of a write-ahead log.
@@ -35,7 +35,7 @@ type journal struct {
 	replicas map[raft.Stored]*stored
 }
 
-// logFile stands for the log.
+// logFile is the log's placeholder file.
 const logFile = dataDir + "/" + datadir.LogDir + "/log"
 
 // copy returns what a backup of the disk would hold.
@@ -187,7 +187,8 @@ func (l nodeLog) DiskState() (state wal.DiskState) {
 // Stats implements core.Log.
 func (l nodeLog) Stats() wal.Stats { return wal.Stats{Syncs: l.n.syncs, SyncTime: l.n.syncTime} }
 
-// Rescue implements core.Log. It rewrites the files of a real log; nobody loses a majority here.
+// Rescue implements core.Log. It is unsupported: it rewrites the files of a real log, and no
+// simulated shard permanently loses its quorum.
 func (nodeLog) Rescue(context.Context, replica.DataOptions, replica.Rescue) error {
 	return errors.ErrUnsupported
 }

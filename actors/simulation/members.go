@@ -8,8 +8,7 @@ import (
 	"chronik/cluster/raft"
 )
 
-// members are a group's members as of some index of its log. What they hold is not
-// changed once it is somebody's.
+// members is a group's membership at some log index. A value is immutable once shared.
 type members struct {
 	list    []member // by replica id
 	changed uint64   // index of the last change
@@ -26,17 +25,16 @@ type memberRole uint8
 const (
 	voter memberRole = iota
 	nonVoter
-	removed // its id may not come back
+	removed // its ID cannot be reused
 )
 
-// change is one of a group's members. As with Raft's it is an entry of the log and takes
-// effect where and when it is applied, if the members are still those that it was asked
-// for.
+// change is a membership change. As in Raft, it is a log entry that takes effect when it is
+// applied, and only if the membership has not changed since it was requested.
 type change struct {
 	member
-	seen    uint64 // the last change, when it was asked for
-	by      *peer  // who was asked
-	ended   bool   // applied there
+	seen    uint64 // index of the last change at the time of the request
+	by      *peer  // the replica that received the request
+	ended   bool   // applied on that replica
 	refused bool
 }
 
@@ -71,7 +69,7 @@ func foundedBy(founders map[uint64]string) (m members) {
 	return m
 }
 
-// told returns them as Raft tells them.
+// told converts the membership to Raft's type.
 func (m members) told() raft.Members {
 	out := raft.Members{
 		Voters: make(map[uint64]string), NonVoters: make(map[uint64]string), Removed: make(map[uint64]struct{}), ChangeID: m.changed,
@@ -115,8 +113,8 @@ func (s *stored) membersAt(index uint64) members {
 	return m
 }
 
-// changed has a replica take notice of changes that it has applied: a leader sends new
-// members its log, and a member that is out takes no part any more.
+// changed reacts to applied membership changes: a leader starts replicating to new members, and a
+// removed member leaves the group.
 func (p *peer) changed(changes []*change) {
 	for _, c := range changes {
 		if c.by == p {
@@ -144,7 +142,7 @@ func (p *peer) changed(changes []*change) {
 		return
 	}
 	if p.leading() {
-		p.advance() // the majority may be another one
+		p.advance() // the quorum may have changed
 		p.broadcast()
 	}
 }

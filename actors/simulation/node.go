@@ -25,32 +25,32 @@ const dataDir = "/data"
 type node struct {
 	w     *world
 	index int
-	name  string // as people call it
+	name  string // display name
 	up    bool
-	life  int // counts starts and ends: events of older lives are void
+	life  int // incremented at each start and exit; events of earlier incarnations are ignored
 
 	member bool // of the cluster, or about to be
-	expect int  // founders, 0 for a node that joins
+	expect int  // initial cluster size, 0 for a node that joins
 
 	// The machine.
-	address int // counts those that it has had
+	address int // number of address changes
 	clock   *runtime.SimClock
-	powered time.Time     // when it got its power
-	slow    time.Duration // that an fsync takes longer
-	full    bool          // its disk is, or nearly so
+	powered time.Time     // boot time of the machine
+	slow    time.Duration // extra fsync latency
+	full    bool          // the disk is full or nearly full
 	lagging bool          // its cleaner gets no time to run
 
 	drive
 	*process
 }
 
-// process is what a crash ends.
+// process is the state that a crash destroys.
 type process struct {
 	*whole.Node
-	cut       bool // its disk has lost its power in the middle of a job
+	cut       bool // power was lost in the middle of a job
 	listening bool // for clients
-	stopping  bool // in order
-	ending    bool // by itself
+	stopping  bool // graceful shutdown
+	ending    bool // exiting on its own
 
 	mount
 	neighbours
@@ -65,7 +65,7 @@ func newNode(w *world, index int, seed uint64) *node {
 	}
 }
 
-// after runs something of the node's later, if it still lives.
+// after runs call after d, unless the node's process has ended by then.
 func (n *node) after(d time.Duration, name string, call func()) {
 	life := n.life
 	n.w.sim.After(d, n.name+"/"+name, func() {
@@ -75,7 +75,7 @@ func (n *node) after(d time.Duration, name string, call func()) {
 	})
 }
 
-// serves tells if the node takes requests of clients.
+// serves reports whether the node accepts client requests.
 func (n *node) serves() bool { return n.up && n.listening }
 
 // boot starts the node's process.
@@ -110,8 +110,9 @@ func (n *node) start() error {
 	return nil
 }
 
-// damaged takes that files of a partition are. Beside rot the only reason here is a power cut while a
-// snapshot is installed: logs that began anew do not fit the checkpoint until it is installed again.
+// damaged handles a report of corrupt partition files. Apart from injected corruption, the only
+// valid cause is a power loss during a snapshot install: logs that were reset do not match the
+// checkpoint until the snapshot is installed again.
 func (n *node) damaged(partition uint64, damage *partlog.CorruptionError) {
 	for id, s := range n.journal.replicas {
 		if n.rotten != nil || s.image != nil && strings.HasPrefix(damage.Path, replica.Dir(n.Dir.Replicas(), id.ShardID, id.ReplicaID)+"/") {
@@ -122,23 +123,24 @@ func (n *node) damaged(partition uint64, damage *partlog.CorruptionError) {
 	n.w.failf("%s: partition %d: %v", n.name, partition, damage)
 }
 
-// ended takes why the node cannot go on. As in a process it runs on for a moment. What it is to be
-// started again for is no violation, nor is its removal; no fault here is a reason for anything else.
+// ended handles a fatal error of the node. Like a real process, the node keeps running for a
+// moment. An expected restart request or the node's removal is not a violation; no simulated fault
+// justifies any other fatal error.
 func (n *node) ended(err error) {
 	w := n.w
 	why := lifecycle.RestartReason(err)
 	switch {
 	case n.cut:
-		panic(errAbandoned) // a replica would wait for ever for the end of the process
+		panic(errAbandoned) // a replica would block until the process exits
 	case n.ending:
-		return // what else it breaks is of no interest
+		return // later errors are irrelevant
 	case errors.Is(err, core.ErrRemoved) && n == w.operator.removing:
 		n.member = false
 	case why == "":
-		w.failf("%s ends: %v", n.name, err)
+		w.failf("%s exited: %v", n.name, err)
 		panic(errAbandoned)
 	case !errors.Is(err, lifecycle.ErrSuperseded) && n != w.operator.mending:
-		w.failf("%s has lost nothing, and says: %s", n.name, why)
+		w.failf("%s requests a restart although it lost no state: %s", n.name, why)
 	default:
 		w.happens("node starts again", n, why)
 	}
@@ -149,7 +151,7 @@ func (n *node) ended(err error) {
 	})
 }
 
-// stop stops the node in order, as a signal does, and then calls then.
+// stop shuts the node down gracefully, as a signal does, and then calls then.
 func (n *node) stop(then func()) {
 	n.stopping, n.released = true, n.w.opts.Nodes < 3 && placement.Releases(n.Image.Load())
 	step := func(name string, do func()) []whole.Step {
@@ -163,7 +165,7 @@ func (n *node) stop(then func()) {
 			return
 		}
 		if err != nil {
-			n.w.failf("%s does not stop cleanly: %v", n.name, err)
+			n.w.failf("%s did not shut down cleanly: %v", n.name, err)
 		}
 		n.checkReturned()
 		n.after(0, "exit", func() {

@@ -13,12 +13,12 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// operator is who adds, drains and removes nodes and evens out what they carry, by what
-// 'chronik cluster' asks of a node, and who puts in new disks and old copies.
+// operator adds, drains, removes and rebalances nodes with the requests that 'chronik cluster'
+// sends. It also replaces disks and restores outdated copies.
 type operator struct {
 	w    *world
 	busy bool
-	// One thing is done after the other.
+	// At most one of these is in progress.
 	removing, mending *node
 }
 
@@ -47,12 +47,12 @@ func (o *operator) begin(w *world) {
 	})
 }
 
-// prepare brings about the state that the run waits for, and lies in wait if the event is the
-// operator's.
+// prepare creates the state that the run's ambush needs. If the ambush's event is an operator
+// action, it waits to apply it.
 func (o *operator) prepare(a ambush) {
 	w := o.w
 	if a.state == "replica filling" || a.state == "replica opening" {
-		w.add() // its replicas do so at once
+		w.add() // its replicas enter that state immediately
 	} else if a.state == "node drained" || a.state == "node new" || a.event == "drain" || a.event == "removal" {
 		o.add()
 	}
@@ -98,7 +98,7 @@ func (o *operator) act() {
 	}
 }
 
-// add has a new node start, which joins by itself.
+// add starts a new node, which joins on its own.
 func (w *world) add() {
 	n := newNode(w, len(w.nodes), w.rng.Uint64())
 	w.nodes = append(w.nodes, n)
@@ -111,8 +111,7 @@ func (o *operator) add() {
 	o.w.sleep(o.w.delay(time.Second))
 }
 
-// at has a node that is ready, but not a certain one, do something, and waits for it or for the
-// node's end.
+// at runs do on a ready node other than but, and waits until it returns or the node exits.
 func (o *operator) at(but *node, do func(ctx context.Context, n *node)) {
 	w := o.w
 	n := w.clients.admin.node()
@@ -131,7 +130,7 @@ func (o *operator) at(but *node, do func(ctx context.Context, n *node)) {
 	}
 }
 
-// ask has a node take the next steps of a change, and tells if it is done or was refused.
+// ask sends one request for a change and reports whether the change is done or was rejected.
 func (o *operator) ask(c adminapi.Change, but *node) (done bool, refusal error) {
 	o.at(but, func(ctx context.Context, n *node) {
 		p, err := n.Change(ctx, c)
@@ -143,7 +142,7 @@ func (o *operator) ask(c adminapi.Change, but *node) (done bool, refusal error) 
 	return done, refusal
 }
 
-// carryOut asks until a change is done; false if it is refused.
+// carryOut repeats the request until the change is done. It returns false if it is rejected.
 func (o *operator) carryOut(c adminapi.Change, but *node) bool {
 	for {
 		if done, refusal := o.ask(c, but); done || refusal != nil {
@@ -153,7 +152,7 @@ func (o *operator) carryOut(c adminapi.Change, but *node) bool {
 	}
 }
 
-// registered returns the id of a node that runs as a member of the cluster, as people type it.
+// registered returns the decimal broker ID of a running member.
 func registered(n *node) (id string, ok bool) {
 	if !n.up || n.ID() == 0 {
 		return "", false
@@ -161,7 +160,7 @@ func registered(n *node) (id string, ok bool) {
 	return strconv.Itoa(int(n.ID())), true
 }
 
-// drain takes from a node what it carries, and gives it back to it to use.
+// drain drains a node and then undrains it.
 func (o *operator) drain(n *node) {
 	id, ok := registered(n)
 	if !ok {
@@ -171,7 +170,7 @@ func (o *operator) drain(n *node) {
 	if o.carryOut(adminapi.Change{Action: adminapi.ActionDrain, Node: id}, nil) {
 		o.w.happens("node drained", n, "")
 		if o.w.weather.crash && n.up && o.w.rng.IntN(2) == 0 {
-			o.w.powerCut(n) // before it has saved that
+			o.w.powerCut(n) // before it has persisted the drain
 		}
 	}
 	for !o.carryOut(adminapi.Change{Action: adminapi.ActionUndrain, Node: id}, nil) {
@@ -179,10 +178,10 @@ func (o *operator) drain(n *node) {
 	}
 }
 
-// remove takes a node out of the cluster that has died for good, or one that runs.
+// remove removes a permanently lost or a running node from the cluster.
 func (o *operator) remove(n *node) {
 	id, ok := registered(n)
-	if !ok || o.w.opts.Nodes < 3 && (len(o.w.members()) <= 3 || !o.w.redundant()) { // it has yet to grow: a death would stop it
+	if !ok || o.w.opts.Nodes < 3 && (len(o.w.members()) <= 3 || !o.w.redundant()) { // the cluster is still too small to survive a loss
 		return
 	}
 	o.w.meets("removal", n)
@@ -193,15 +192,15 @@ func (o *operator) remove(n *node) {
 		n.member = false
 	}
 	for !o.carryOut(adminapi.Change{Action: adminapi.ActionRemove, Node: id, Force: force}, n) {
-		o.w.sleep(200 * time.Millisecond) // it has yet to count as away
+		o.w.sleep(200 * time.Millisecond) // it is not fenced yet
 	}
 	o.w.happens("node removed", n, "")
-	n.boot() // if it was down meanwhile, it has to find out
+	n.boot() // if it was down, it must discover its removal
 	o.w.await(context.Background(), time.Hour, func() bool { return !n.member && !n.up })
 	o.removing = nil
 }
 
-// move has a partition begin to move to another shard, as a reassignment does.
+// move starts moving a partition to another shard, as a reassignment does.
 func (o *operator) move() {
 	o.at(nil, func(ctx context.Context, n *node) {
 		image := n.Image.Load()
@@ -216,7 +215,7 @@ func (o *operator) move() {
 		}
 		if len(to) > 0 {
 			o.w.happens("partition moves", nil, fmt.Sprintf("%s/%d", t.Name, p.Index))
-			_, _ = n.Propose(ctx, &metafsm.BeginMove{Partition: p.ID, To: to[o.w.rng.IntN(len(to))], EpochBase: p.EpochBase}) // or not
+			_, _ = n.Propose(ctx, &metafsm.BeginMove{Partition: p.ID, To: to[o.w.rng.IntN(len(to))], EpochBase: p.EpochBase}) // may be rejected
 		}
 	})
 }

@@ -14,11 +14,11 @@ import (
 	"chronik/cluster/gossip"
 )
 
-// neighbours are what a process knows of the others by gossip and links. Gossip shows the nodes
-// that it reaches, also by a third one; a link is up between two of one cluster that reach each
-// other. Both are looked at now and then, so that news is late.
+// neighbours models a process's gossip and link state. Gossip shows the nodes that are reachable
+// directly or through a third node. A link is up between two connected nodes of one cluster. Both
+// are updated periodically, so changes are seen late.
 type neighbours struct {
-	gossips bool // it has begun, and not said goodbye
+	gossips bool // gossip has started and the node has not left
 	linking bool // it answers calls
 	self    gossip.Node
 	view    *discovery.View
@@ -40,7 +40,7 @@ func (n *node) leaveGossip() {
 	n.spread()
 }
 
-// spread has the others notice soon what has changed about a node.
+// spread makes the peers notice a change of this node soon.
 func (n *node) spread() {
 	for _, m := range n.w.nodes {
 		if m.up && m.linking {
@@ -49,7 +49,7 @@ func (n *node) spread() {
 	}
 }
 
-// hears tells if gossip of another node gets here.
+// hears reports whether gossip from m reaches this node.
 func (n *node) hears(m *node) bool {
 	w := n.w
 	between := func(x *node) bool { return x.up && x.gossips && w.connected(n, x) && w.connected(x, m) }
@@ -60,8 +60,7 @@ func foreign(a, b *gossip.Node) bool {
 	return a.ClusterID != "" && b.ClusterID != "" && a.ClusterID != b.ClusterID
 }
 
-// look tells the node what gossip and links have found out since the last look, and brings it a
-// heartbeat of each peer.
+// look delivers the gossip and link changes since the last call, and a heartbeat from each peer.
 func (n *node) look() {
 	if !n.up || !n.linking {
 		return
@@ -109,7 +108,7 @@ func (n *node) lookAtLink(name string) {
 	}
 }
 
-// clustered tells if two nodes that run are of one cluster.
+// clustered reports whether two running nodes belong to the same cluster.
 func (n *node) clustered(m *node) bool { return n.ClusterID() != "" && n.ClusterID() == m.ClusterID() }
 
 // named returns the node that answers to a name, nil if none does.
@@ -158,8 +157,8 @@ func (p peers) SetHealth(h gossip.Health) {
 // Forget implements core.Peers: nothing here looks for a node that is gone.
 func (peers) Forget(string) {}
 
-// Call implements core.Peers. Some calls are carried out once more, much later, as those are
-// that are repeated while the first one is on its way.
+// Call implements core.Peers. Some calls are executed again much later, as happens when a call is
+// retried while the first attempt is in flight.
 func (p peers) Call(ctx context.Context, peer, method string, req []byte) ([]byte, error) {
 	w, from := p.n.w, p.n.Name
 	w.counts["call "+method]++
@@ -194,7 +193,7 @@ func (p peers) Call(ctx context.Context, peer, method string, req []byte) ([]byt
 	case !w.awaitSignal(ctx, done) || w.late("answer lost", 12):
 		return nil, link.ErrUnknownOutcome
 	case err != nil:
-		return nil, errors.New(err.Error()) // only words get over a link
+		return nil, errors.New(err.Error()) // only the error text crosses a link
 	}
 	return answer, nil
 }

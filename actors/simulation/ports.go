@@ -10,7 +10,7 @@ import (
 	"chronik/actors/node/core"
 )
 
-// ports are what a simulated node has in place of a process.
+// ports returns the simulated dependencies of a node.
 func (n *node) ports() core.Ports {
 	w := n.w
 	return core.Ports{
@@ -25,7 +25,7 @@ func (n *node) ports() core.Ports {
 	}
 }
 
-// unread takes metrics that nobody reads.
+// unread is a metrics registry that discards everything.
 type unread struct{}
 
 func (unread) Register(prometheus.Collector) error  { return nil }
@@ -94,7 +94,7 @@ func (l limited) Err() error {
 	return context.DeadlineExceeded
 }
 
-// Value implements context.Context: contexts that are made of this one have its end.
+// Value implements context.Context. Derived contexts inherit the simulated deadline.
 func (l limited) Value(key any) any {
 	if key == (limitKey{}) {
 		return l.end
@@ -102,6 +102,5 @@ func (l limited) Value(key any) any {
 	return l.Context.Value(key)
 }
 
-// callMost is how long a call takes at most, and anything else whose end is only known by the
-// machine's clock.
+// callMost is the timeout of a call, and of any context with only a real-time deadline.
 const callMost = 3 * time.Second

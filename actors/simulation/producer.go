@@ -10,9 +10,9 @@ import (
 	"chronik/protocol/batch"
 )
 
-// stream is one producer's records for one partition. An idempotent one sends
-// again until it is acknowledged; another only what provably was not written.
-// Several batches are on their way at a time.
+// stream is one producer's records for one partition, with several batches in flight. An idempotent
+// producer retries until a batch is acknowledged; any other retries only batches that provably were
+// not written.
 type stream struct {
 	c      *clients
 	name   string
@@ -22,12 +22,12 @@ type stream struct {
 	seq    int32
 	queue  []*item     // not acknowledged, in order
 	open   int         // unanswered requests of this round
-	loose  bool        // a request may be carried out at any later time
+	loose  bool        // a request may still be executed at any later time
 	known  bool        // something was acknowledged
 	ended  bool        // its topic is gone
 	idle   bool        // it has come to rest
-	told   *kerr.Error // last
-	rounds int         // to go on for, after the time of faults
+	told   *kerr.Error // last error
+	rounds int         // rounds left after the fault phase
 }
 
 // item is one batch and what is known of it.
@@ -72,9 +72,9 @@ func (s *stream) turn() {
 	s.send()
 }
 
-// batches returns how many batches to send at a time. An idempotent producer
-// begins with one: where nothing is known of a producer, any sequence may come
-// first (KIP-360), so that a second batch could overtake a refused first one.
+// batches returns how many batches to send together. An idempotent producer starts with one: an
+// unknown producer may start at any sequence (KIP-360), so a second batch could overtake a rejected
+// first one.
 func (s *stream) batches() int {
 	if s.id >= 0 && !s.known {
 		return 1
@@ -181,5 +181,5 @@ func (s *stream) round() {
 	s.c.w.sim.After(s.c.w.delay(120*time.Millisecond), s.name, s.turn)
 }
 
-// maybe tells if an error says nothing of whether the records are written (R3).
+// maybe reports whether an error leaves it unknown if the records were written (R3).
 func maybe(e *kerr.Error) bool { return e == kerr.RequestTimedOut || e == kerr.UnknownServerError }

@@ -9,41 +9,40 @@ import (
 	"chronik/wal"
 )
 
-// group is the model of one shard's Raft group. Its replicas have logs of their
-// own, which they sync, send and cut as Raft does; entries commit when a
-// majority has synced them. Only elections are simpler: all votes of a term are
-// given at one moment, to a candidate whose log is as new as those of a majority
-// that it reaches. Who the members are follows from the log (see members.go).
+// group models one shard's Raft group. Each replica has its own log, which it syncs, replicates and
+// truncates as in Raft; entries commit when a majority has synced them. Only elections are
+// simplified: all votes of a term are cast at one instant, for a candidate whose log is at least as
+// up to date as those of a reachable majority. Membership follows from the log (members.go).
 type group struct {
 	w        *world
 	id       uint64
-	suffix   string  // of the names of its events
+	suffix   string  // suffix of its event names
 	initial  members // what it was started with
-	replicas []*peer // by replica id, also those that are gone
-	term     uint64  // the last one that was given to a candidate
-	idle     int     // looks that found no leader that works
+	replicas []*peer // sorted by replica ID, including removed ones
+	term     uint64  // the latest term given to a candidate
+	idle     int     // consecutive checks without a working leader
 	retains  bool    // no replica compacts its log, so that an absent one needs no snapshot
 }
 
-// logEntry is one entry; cmd is nil for the empty one that starts a term, and for a
-// change of the members.
+// logEntry is one log entry. cmd is nil for the empty entry that starts a term and for a membership
+// change.
 type logEntry struct {
 	term   uint64
 	cmd    []byte
 	change *change
 }
 
-// stored is what Raft has on a node's disk of one replica. It survives crashes,
-// except the entries above synced.
+// stored is the on-disk Raft state of one replica. It survives crashes, except for the entries
+// above synced.
 type stored struct {
-	begun, removed bool    // Raft has started it; has removed it, after which it never starts again
-	term           uint64  // voted or heard of; on the disk at once
+	begun, removed bool    // started by Raft; removed by Raft, after which it never starts again
+	term           uint64  // latest known term; durable immediately
 	base, baseTerm uint64  // entries up to base are gone
 	members        members // as of base
 	entries        []logEntry
 	synced         uint64
-	commit         uint64 // the index of the last change of members; no later one is durable
-	checkpoint     uint64 // as the state machine says; bounds what is let go (R11)
+	commit         uint64 // index of the last membership change; no later commit index is durable
+	checkpoint     uint64 // reported by the state machine; bounds log compaction (R11)
 	snap           wal.SnapshotRecord
 	image          []byte // of a received snapshot, until it is installed
 }
@@ -63,25 +62,25 @@ func (s *stored) cut(index uint64) {
 	s.synced = min(s.synced, index)
 }
 
-// peer is one replica. What is beside disk is gone after a crash.
+// peer is one replica. Only disk survives a crash.
 type peer struct {
 	g    *group
 	n    *node
 	id   uint64
 	disk *stored
-	name string // of its node, which may have become another one
+	name string // its node's name at the start; the node may have rejoined under another
 
 	running   bool // started and opened
 	gone      bool // stopped, or its process has ended
-	damaged   bool // it was shown to have lost entries, and says nothing more
+	damaged   bool // it was found to have lost entries and no longer responds
 	sm        raft.StateMachine
 	members   members // as of applied
 	leader    uint64  // replica id, as this one sees it
 	commit    uint64
 	applied   uint64
 	lastCmd   uint64 // index of the last command applied
-	verified  uint64 // up to here the log is the present leader's
-	cuts      int    // times that the log was cut
+	verified  uint64 // the log matches the current leader's up to here
+	cuts      int    // number of log truncations
 	syncing   bool
 	applying  bool
 	staging   bool // a received snapshot is being written or installed
@@ -89,19 +88,19 @@ type peer struct {
 	inbox     []*proposal
 }
 
-// follower is what a leader knows of one of the others.
+// follower is a leader's replication state for another replica.
 type follower struct {
 	id          uint64
 	match, next uint64
-	told        uint64 // commit index
-	busy        bool   // a message is on its way
+	told        uint64 // commit index that it has acknowledged
+	busy        bool   // a message is in flight
 	number      int
 }
 
-// proposal is a command on its way.
+// proposal is a command that is not in the log yet.
 type proposal struct {
 	cmd    []byte
-	onLost func() // nil if nobody on this node waits
+	onLost func() // nil if no caller on this node waits
 }
 
 func (p *peer) leading() bool { return p.running && p.leader == p.id }
@@ -112,7 +111,7 @@ func (p *peer) info() raft.LeaderInfo {
 	return raft.LeaderInfo{ShardID: p.g.id, ReplicaID: p.id, Term: p.disk.term, LeaderID: p.leader}
 }
 
-// observe takes over a term and its leader, 0 if that is not known.
+// observe adopts a term and its leader, which is 0 if unknown.
 func (p *peer) observe(term, leader uint64) {
 	if term < p.disk.term || (term == p.disk.term && (leader == p.leader || leader == 0)) {
 		return
@@ -127,7 +126,7 @@ func (p *peer) observe(term, leader uint64) {
 	p.n.leaderChanged(p.info())
 }
 
-// resign lets go of what only a leader has. What was proposed may still commit.
+// resign drops the leader's state. Entries already in the log may still commit.
 func (p *peer) resign() {
 	for _, q := range p.inbox {
 		p.lost(q)
@@ -159,7 +158,7 @@ func (p *peer) take() {
 		return
 	}
 	if p.g.w.strikes("proposal lost", 1) {
-		return // and nobody tells
+		return // lost without a report
 	}
 	p.append(logEntry{cmd: q.cmd})
 	p.broadcast()
@@ -172,7 +171,7 @@ func (p *peer) append(e logEntry) {
 	p.sync()
 }
 
-// sync makes the log durable in its time.
+// sync makes the log durable after the disk's delay.
 func (p *peer) sync() {
 	if p.syncing || p.disk.synced == p.disk.last() {
 		return
@@ -217,11 +216,10 @@ type appendEntries struct {
 	prev, prevTerm uint64
 	entries        []logEntry
 	commit         uint64
-	held           uint64 // up to here the receiver has said to hold what is committed
+	held           uint64 // committed index that the receiver has acknowledged
 }
 
-// messageEntries bounds the entries of a message: several are on the way at a
-// time only in several messages.
+// messageEntries bounds the entries of one message.
 const messageEntries = 16
 
 func (p *peer) replicate(f *follower) {
@@ -244,7 +242,7 @@ func (p *peer) replicate(f *follower) {
 	p.send(to, "append", func() { to.receive(m) })
 }
 
-// begin marks a message to f as on its way; without an answer it is sent again.
+// begin marks a message to f as in flight and schedules its retransmission.
 func (p *peer) begin(f *follower, patience time.Duration) {
 	f.busy = true
 	f.number++
@@ -309,10 +307,10 @@ func (p *peer) receive(m *appendEntries) {
 	p.apply()
 }
 
-// knows tells if the node of a replica that runs lets it speak with another one.
+// knows reports whether the node of a running replica accepts q's node as a peer.
 func (p *peer) knows(q *peer) bool { return p.n.knows(q.name) }
 
-// speaks tells if two replicas get each other's messages now.
+// speaks reports whether two replicas can exchange messages now.
 func (p *peer) speaks(q *peer) bool {
 	return p.running && q.running && (p == q || p.g.w.connected(p.n, q.n) && p.knows(q) && q.knows(p))
 }
@@ -332,7 +330,7 @@ func (p *peer) send(to *peer, what string, call func()) {
 // tell sends an answer to a peer.
 func (p *peer) tell(to *peer, call func(*peer)) { p.send(to, "answer", func() { call(to) }) }
 
-// promised notes what another replica has told to be durable there.
+// promised records a log position that another replica has acknowledged as durable.
 func (p *peer) promised(by *peer, promise raft.Promise) {
 	promise.Node, promise.ShardID, promise.ReplicaID = by.name, p.g.id, by.id
 	all := p.n.promises
@@ -345,7 +343,7 @@ func (p *peer) promised(by *peer, promise raft.Promise) {
 	p.n.promises = append(p.n.promises, promise)
 }
 
-// acknowledge tells the leader up to where its log is durable here.
+// acknowledge sends the durable log position to the leader.
 func (p *peer) acknowledge() {
 	l := p.g.replica(p.leader)
 	if l == nil || l == p {
@@ -369,7 +367,7 @@ func (p *peer) acked(by *peer, term, match, commit uint64) {
 	p.replicate(f)
 }
 
-// refused goes back in a follower's log.
+// refused handles a rejected append by moving back in the follower's log.
 func (p *peer) refused(by *peer, m *appendEntries, hint uint64) {
 	f := p.follower(by)
 	if f == nil || m.term != p.disk.term || m.prev+1 != f.next {
@@ -401,7 +399,7 @@ func (p *peer) advance() {
 		}
 	}
 	slices.Sort(matches)
-	index := min(matches[(len(matches)-1)/2], p.disk.synced) // a leader hears answers only once it has synced
+	index := min(matches[(len(matches)-1)/2], p.disk.synced) // a leader processes responses only after its own sync
 	if index <= p.commit || p.disk.termAt(index) != p.disk.term {
 		return
 	}
@@ -410,8 +408,7 @@ func (p *peer) advance() {
 	p.broadcast()
 }
 
-// apply has committed entries applied, as Raft does only once they are in the
-// local log too.
+// apply applies committed entries. As in the real engine, they must also be in the local log.
 func (p *peer) apply() {
 	if p.applying || p.staging || !p.running || p.applied >= min(p.commit, p.disk.synced) {
 		return
@@ -450,14 +447,14 @@ func (p *peer) applyUpTo(index uint64) {
 		}
 	}
 	if p.gone {
-		return // the power has failed in the middle of it
+		return // power was lost during apply
 	}
 	p.g.w.clients.keyed.applied(p)
 	p.changed(changes)
 }
 
-// readIndex returns nil if this replica leads, a majority says so at this
-// moment, and everything committed is applied here.
+// readIndex returns nil if this replica leads, a majority confirms that now, and all committed
+// entries are applied.
 func (p *peer) readIndex() error {
 	if !p.leading() || p.disk.termAt(p.commit) != p.disk.term || !p.g.reachesMajority(p) || p.applied < p.commit {
 		return raft.ErrNotReady
@@ -465,7 +462,7 @@ func (p *peer) readIndex() error {
 	return nil
 }
 
-// compact lets the log go up to index, save what may be kept for followers.
+// compact compacts the log up to index, but may retain entries for followers.
 func (p *peer) compact(index uint64) {
 	keep := p.g.w.rng.Uint64N(12)
 	target := min(index-min(index, keep), p.disk.checkpoint, p.applied)
@@ -487,7 +484,7 @@ func (p *peer) compact(index uint64) {
 	p.disk.base, p.disk.baseTerm = target, term
 }
 
-// start opens the state machine and begins to take part.
+// start opens the state machine and joins the group.
 func (p *peer) start(sm raft.StateMachine, campaign bool) {
 	w := p.g.w
 	p.sm = sm
@@ -518,7 +515,7 @@ func (p *peer) start(sm raft.StateMachine, campaign bool) {
 	})
 }
 
-// crash ends a replica with its process. Of its log what was not synced is gone, or a part of it.
+// crash ends a replica with its process. Some or all unsynced entries are lost.
 func (p *peer) crash() {
 	unsynced := p.disk.last() - p.disk.synced
 	if unsynced > 0 {
@@ -528,7 +525,7 @@ func (p *peer) crash() {
 	p.running, p.gone = false, true
 }
 
-// stop ends a replica in order.
+// stop stops a replica gracefully.
 func (p *peer) stop() {
 	if p.running {
 		p.leave()

@@ -29,7 +29,7 @@ func (g *group) reached(p *peer) []*peer {
 	return out
 }
 
-// reachesMajority tells if a majority would answer p in its term.
+// reachesMajority reports whether a majority would respond to p in its term.
 func (g *group) reachesMajority(p *peer) bool {
 	n := 0
 	for _, q := range g.reached(p) {
@@ -40,7 +40,7 @@ func (g *group) reachesMajority(p *peer) bool {
 	return n > p.members.voters()/2
 }
 
-// elect has p stand for election.
+// elect runs an election with p as the candidate and reports whether it won.
 func (g *group) elect(p *peer) bool {
 	if !p.running || p.staging || !p.members.votes(p.id) {
 		return false
@@ -68,7 +68,7 @@ func (g *group) elect(p *peer) bool {
 		p.resign()
 	}
 	p.disk.term, p.leader = term, p.id
-	p.disk.synced = p.disk.last() // it asks for votes once its term is durable, which lies behind its entries
+	p.disk.synced = p.disk.last() // it requests votes once its term is durable, which implies that its entries are
 	for _, m := range p.members.list {
 		if m.id != p.id && m.role != removed {
 			p.followers = append(p.followers, &follower{id: m.id, next: p.disk.last() + 1})
@@ -80,7 +80,7 @@ func (g *group) elect(p *peer) bool {
 	return true
 }
 
-// newer tells if a's log is at least as new as b's.
+// newer reports whether a's log is at least as up to date as b's.
 func newer(a, b *stored) bool {
 	ta, tb := a.termAt(a.last()), b.termAt(b.last())
 	return ta > tb || (ta == tb && a.last() >= b.last())
@@ -93,8 +93,8 @@ func (p *peer) heartbeat() {
 	}
 }
 
-// look is an election timeout: a leader that has lost its majority steps down, a
-// group without a leader that works elects one.
+// look models an election timeout: a leader without a quorum steps down, and a group without a
+// working leader elects one.
 func (g *group) look() {
 	works := false
 	for _, p := range g.replicas {
@@ -127,7 +127,7 @@ func (g *group) look() {
 	}
 }
 
-// unheard has voters give up a leader that has removed them without their knowing.
+// unheard makes voters forget a leader that has removed them without their knowledge.
 func (g *group) unheard(l *peer) {
 	for _, p := range g.replicas {
 		if p != l && p.running && p.leader != 0 && !p.leading() && p.members.votes(p.id) && l.members.changed > p.members.changed && !l.members.has(p.id) {
@@ -148,8 +148,7 @@ type snapshotMessage struct {
 	members   members
 }
 
-// stream sends a follower the state, because the log does not reach back to what
-// it lacks.
+// stream sends a snapshot to a follower whose missing entries were compacted.
 func (p *peer) stream(f *follower, to *peer) {
 	if p.staging {
 		p.begin(f, 100*time.Millisecond)
@@ -169,7 +168,7 @@ func (p *peer) stream(f *follower, to *peer) {
 		var out bytes.Buffer
 		if err := snap.Save(&out, nil); err != nil {
 			w.counts["snapshot not written"]++
-			return // asked for again
+			return // it will be retried
 		}
 		m.image = out.Bytes()
 		p.send(to, "snapshot", func() { to.receiveSnapshot(m) })
@@ -182,7 +181,7 @@ func (p *peer) receiveSnapshot(m *snapshotMessage) {
 	}
 	p.observe(m.term, m.from.id)
 	if m.index > p.commit && m.index <= p.disk.last() && p.disk.termAt(m.index) == m.indexTerm {
-		p.commit = m.index // the log has come that far meanwhile, and what lies behind stays
+		p.commit = m.index // the log has caught up meanwhile, and later entries stay
 		p.apply()
 	}
 	if m.index <= p.commit {
@@ -201,7 +200,7 @@ func (p *peer) receiveSnapshot(m *snapshotMessage) {
 		d.image, d.members = slices.Clone(m.image), m.members
 		p.verified = m.index
 		p.cuts++
-		// Raft acknowledges what lies whole on the disk before it is installed (R16).
+		// Raft acknowledges a snapshot once it is completely on disk, before it is installed (R16).
 		p.acknowledge()
 		p.install()
 	})
@@ -229,7 +228,7 @@ func (p *peer) install() {
 		if err := p.sm.Sync(); err != nil {
 			panic(err)
 		}
-		p.disk.image = nil // what was recovered is durable in itself
+		p.disk.image = nil // the recovered state is now durable itself
 		p.staging = false
 		p.apply()
 		p.n.mayLosePower(100 * time.Millisecond)

@@ -14,30 +14,31 @@ import (
 	"chronik/cluster/raft"
 )
 
-// raftPort is Raft as a node has it. Its methods that take a context are called by tasks.
+// raftPort implements a node's Raft interface with the model. Methods that take a context must be
+// called from tasks.
 type raftPort struct{ n *node }
 
-// owner is whom Raft works for, see [raft.Options].
+// owner holds the node's callbacks, see [raft.Options].
 type owner struct {
 	nodeName    string
-	knows       func(peer string) bool // or nothing is exchanged with it
+	knows       func(peer string) bool // no messages are exchanged with unknown peers
 	onLeader    func(raft.LeaderInfo)
 	onRemoved   func(shard, replica uint64)
 	onForgotten func(shard uint64)
 }
 
-// openRaft begins Raft in a process whose log is open.
+// openRaft starts Raft in a process whose log is open.
 func (n *node) openRaft(o owner, promises []raft.Promise) raftPort {
 	n.engine = engine{owner: o, shards: make(map[uint64]*peer), promises: slices.Clone(promises)}
 	return raftPort{n}
 }
 
-// engine is what Raft keeps in a process.
+// engine is Raft's in-memory state in one process.
 type engine struct {
 	owner
 	shards   map[uint64]*peer // started and not stopped
 	promises []raft.Promise
-	news     []raft.LeaderInfo // that it has yet to tell
+	news     []raft.LeaderInfo // leader changes not yet reported
 	syncs    uint64
 	syncTime time.Duration
 }
@@ -45,7 +46,7 @@ type engine struct {
 // peer returns the node's replica of a shard, nil if none is started.
 func (n *node) peer(shard uint64) *peer { return n.shards[shard] }
 
-// running returns all of them, in order.
+// running returns the node's started replicas, ordered by shard.
 func (n *node) running() (out []*peer) {
 	for _, id := range slices.Sorted(maps.Keys(n.shards)) {
 		out = append(out, n.shards[id])
@@ -60,7 +61,7 @@ func (n *node) closeRaft() {
 	n.linking = false
 }
 
-// leaderChanged is what Raft tells of a shard's leader, beside itself and in order.
+// leaderChanged reports a leader change asynchronously and in order.
 func (n *node) leaderChanged(i raft.LeaderInfo) {
 	n.news = append(n.news, i)
 	n.after(0, "listener", func() {
@@ -86,7 +87,7 @@ func (r raftPort) StartShard(cfg raft.ShardConfig, newSM func() raft.StateMachin
 	g := n.w.groups[cfg.ShardID]
 	if g == nil {
 		founders := cfg.Members
-		if cfg.Join { // before any founder has started: the real log would bring them
+		if cfg.Join { // no initial member has started yet; the real log would supply them
 			image := n.Image.Load()
 			founders = make(map[uint64]string)
 			for _, m := range core.InitialMembers(image, image.Shard(cfg.ShardID)) {
@@ -97,7 +98,7 @@ func (r raftPort) StartShard(cfg raft.ShardConfig, newSM func() raft.StateMachin
 		n.w.groups[g.id] = g
 	}
 	if before := g.replica(cfg.ReplicaID); !disk.begun && before != nil && before.disk.term > 0 && !n.restored {
-		n.w.failf("%s: replica %d of shard %d has voted before, and begins anew with an empty log", n.name, cfg.ReplicaID, g.id)
+		n.w.failf("%s: replica %d of shard %d has voted before, but restarts with an empty log", n.name, cfg.ReplicaID, g.id)
 	}
 	if !disk.begun {
 		disk.begun, disk.members = true, g.initial
@@ -154,7 +155,8 @@ func (r raftPort) Voters(shardID uint64) map[uint64]string {
 	return nil
 }
 
-// LacksRoom implements core.Raft: without the voters whose disks are full the others are no majority.
+// LacksRoom implements core.Raft. It reports whether the voters with free disk space are no
+// majority.
 func (r raftPort) LacksRoom(shardID uint64) bool {
 	p, full := r.n.peer(shardID), 0
 	if p == nil || !p.leading() {
@@ -173,7 +175,7 @@ func (r raftPort) Staged(shardID, replicaID uint64) bool {
 	return r.n.stored(shardID, replicaID).image != nil
 }
 
-// Snapshots implements core.Raft: here they take no time that is worth telling.
+// Snapshots implements core.Raft. The model reports no snapshot progress.
 func (raftPort) Snapshots() []raft.SnapshotProgress { return nil }
 
 // Promises implements core.Raft.
@@ -208,7 +210,7 @@ func (x *proposer) Propose(token uint64, cmd []byte) error {
 		p.propose(q)
 	case p.leader == 0:
 		p.lost(q)
-	case x.shard != metaShard: // the transport sends it nowhere
+	case x.shard != metaShard: // the transport does not forward it
 	default: // forwarded
 		q.onLost = nil
 		to := p.g.replica(p.leader)
@@ -229,7 +231,7 @@ func (x *proposer) Close() {
 	x.closed = true
 }
 
-// changeTimeout is how long a change of members may take, or a question about them.
+// changeTimeout bounds a membership change or query.
 const changeTimeout = 2 * time.Second
 
 // Membership implements membership.Raft.
@@ -282,7 +284,7 @@ func (r raftPort) RemoveReplica(ctx context.Context, shardID, replicaID uint64) 
 	return r.change(ctx, shardID, member{id: replicaID, role: removed})
 }
 
-// change does what raft.Host does for a change of members.
+// change models raft.Host's membership change.
 func (r raftPort) change(ctx context.Context, shardID uint64, m member) error {
 	w, p := r.n.w, r.n.peer(shardID)
 	if p == nil || !p.running {
@@ -345,7 +347,8 @@ func (r raftPort) TransferLeadership(ctx context.Context, shardID, replicaID uin
 	return nil
 }
 
-// ReadIndex implements core.Raft: any member asks the leader how far it has to be.
+// ReadIndex implements core.Raft. The replica gets the leader's commit index and waits until it has
+// applied it.
 func (r raftPort) ReadIndex(ctx context.Context, shardID uint64) error {
 	w, p := r.n.w, r.n.peer(shardID)
 	if p == nil || !p.running {
@@ -363,7 +366,7 @@ func (r raftPort) ReadIndex(ctx context.Context, shardID uint64) error {
 	return nil
 }
 
-// Compact lets the log of the replica here go up to an index.
+// Compact compacts the local replica's log up to an index.
 func (r raftPort) Compact(_ context.Context, shardID, index uint64, _ bool) error {
 	if p := r.n.peer(shardID); p != nil && p.running {
 		p.compact(index)

@@ -8,12 +8,12 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// topicReborn is deleted and made again.
+// topicReborn is repeatedly deleted and recreated.
 const topicReborn = "reborn"
 
-// rebirths has a group commit for a topic that is then deleted and made again, over and over.
-// Nothing of the old topic may be taken for the new one's: neither the group's offset nor a
-// leader epoch, by which a consumer that stays connected notices that it has to begin anew.
+// rebirths repeatedly commits a group offset for a topic, deletes the topic and recreates it. The
+// new topic must inherit neither the group's offset nor a leader epoch, which a connected consumer
+// uses to detect that it must start over.
 func (c *clients) rebirths() {
 	w, a := c.w, c.admin
 	k := &committer{c: c, name: "group/" + topicReborn, group: topicReborn, topic: topicReborn}
@@ -38,9 +38,9 @@ func (c *clients) rebirths() {
 				before = epoch
 			}
 		}
-		// A commit without an answer may still come, and be one for the new topic.
+		// An unanswered commit may still be applied, and then to the new topic.
 		k.known, k.tried, k.late = 0, nil, append(k.late, k.tried...)
-		// A coordinator goes by the metadata of its node, which may have yet to hear of the deletion.
+		// A coordinator uses its node's metadata, which may not include the deletion yet.
 		behind := func(n *node) bool { return n.serves() && n.Image.Load().TopicByID(t.ID) == nil }
 		if w.await(context.Background(), time.Second, func() bool { return !slices.ContainsFunc(w.nodes, behind) }) {
 			wait(k.read)
@@ -56,7 +56,7 @@ func (c *clients) rebirths() {
 	}
 }
 
-// present returns a topic as the cluster has it now, nil if there is none, and a node that knows that.
+// present returns the current state of a topic, or nil, and a node whose metadata is up to date.
 func (c *clients) present(topic string) (*node, *metafsm.Topic) {
 	for {
 		if n := c.w.leaderOf(metaShard); n != nil && n.serves() && n.peer(metaShard).readIndex() == nil {

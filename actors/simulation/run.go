@@ -17,7 +17,7 @@ import (
 
 // Options configure a run. The zero value is usable.
 type Options struct {
-	// Nodes of the cluster. Default 3.
+	// Nodes is the initial cluster size. Default 3.
 	Nodes int
 	// Chaos is how long, in virtual time, faults last. Default 2.5 s.
 	Chaos time.Duration
@@ -42,28 +42,28 @@ func (o *Options) EnsureDefaults() {
 	}
 }
 
-// Report says what a run did.
+// Report summarizes a run.
 type Report struct {
 	Seed      uint64
 	Steps     int
 	Virtual   time.Duration
 	TraceHash uint64
-	// Counts says how often what happened, faults and answers among it.
+	// Counts holds the occurrences of each event, including faults and responses.
 	Counts map[string]int
-	// Met says how often which event found a node, replica, shard or move in which state.
+	// Met counts the events by the state in which they found a node, replica, shard or move.
 	Met map[string]int
-	// Faults is how many were injected, of all kinds.
+	// Faults is the total number of injected faults.
 	Faults int
-	// Checked is how many records of replicas were compared in the end.
+	// Checked is the number of replica records compared at the end.
 	Checked int
 }
 
-// ErrViolation marks the error of a run that found a bug: something that must
-// not be, or a cluster that does not become whole again.
+// ErrViolation marks the error of a run that found a bug: a violated invariant, or a cluster that
+// does not recover.
 var ErrViolation = errors.New("simulation")
 
-// Run runs one seed. The error tells what was violated first; the report is
-// that of the run up to there.
+// Run runs one seed. The error describes the first violation, and the report covers the run up to
+// that point.
 func Run(seed uint64, opts Options) (Report, error) {
 	opts.EnsureDefaults()
 	w := newWorld(seed, opts)
@@ -86,7 +86,7 @@ func Run(seed uint64, opts Options) (Report, error) {
 		r.Faults += w.counts[what]
 	}
 	if w.err != nil {
-		return r, fmt.Errorf("%w: seed %d: step %d, %.3f s: %w\nwhat had happened:\n%s", ErrViolation, seed, r.Steps, r.Virtual.Seconds(), w.err, strings.Join(w.story, "\n"))
+		return r, fmt.Errorf("%w: seed %d: step %d, %.3f s: %w\nevents of the run:\n%s", ErrViolation, seed, r.Steps, r.Virtual.Seconds(), w.err, strings.Join(w.story, "\n"))
 	}
 	return r, nil
 }
@@ -113,37 +113,37 @@ func (w *world) run() {
 		w.operator.begin(w)
 	}
 	end := w.sim.Now().Add(w.opts.Chaos)
-	w.until("the time of faults ends", func() bool { return !w.sim.Now().Before(end) })
+	w.until("the fault phase ends", func() bool { return !w.sim.Now().Before(end) })
 	w.heal()
 }
 
-// until runs the simulation until cond holds, which it must.
+// until runs the simulation until cond holds, and fails the run if it never does.
 func (w *world) until(what string, cond func() bool) bool {
 	ok := w.err != nil || w.sim.RunUntil(w.opts.MaxSteps, func() bool {
 		w.wake()
 		return w.err != nil || cond()
 	})
 	if !ok {
-		w.failf("it does not come to pass that %s: %s", what, w.status())
+		w.failf("condition %q was not reached: %s", what, w.status())
 	}
 	return w.err == nil
 }
 
-// soon is until for what has to come to pass within a time, and is looked at now and then.
+// soon is like until with a deadline. It checks cond every 100 ms of virtual time.
 func (w *world) soon(what string, within time.Duration, cond func() bool) bool {
 	end, next := w.sim.Now().Add(within), w.sim.Now()
 	done := false
 	return w.until(what, func() bool {
 		if now := w.sim.Now(); !done && !now.Before(next) {
 			if next, done = now.Add(100*time.Millisecond), cond(); !done && now.After(end) {
-				w.failf("it does not come to pass within %v that %s: %s", within, what, w.status())
+				w.failf("condition %q was not reached within %v: %s", what, within, w.status())
 			}
 		}
 		return done
 	})
 }
 
-// status says what keeps the cluster from being whole.
+// status returns why the cluster has not recovered.
 func (w *world) status() string {
 	if w.over {
 		return ""
@@ -155,17 +155,17 @@ func (w *world) status() string {
 	}
 	for _, s := range w.clients.streams {
 		if !s.ended && len(s.queue) > 0 && s.told != nil {
-			return fmt.Sprintf("%s is told %s for record %d", s.name, s.told.Message, s.queue[0].first)
+			return fmt.Sprintf("%s received %s for record %d", s.name, s.told.Message, s.queue[0].first)
 		}
 	}
 	for _, k := range w.clients.consumers {
 		if n, at := k.behind(); n != nil {
-			return fmt.Sprintf("%s has read up to %d of %d on %s (it asked %s, asleep %t)", k.name, k.next, at, n.name, k.at, k.asleep)
+			return fmt.Sprintf("%s has read up to %d of %d on %s (last request to %s, waiting %t)", k.name, k.next, at, n.name, k.at, k.asleep)
 		}
 	}
 	for _, k := range w.clients.consumers {
 		if w.clients.last && (!k.asleep || !k.calm) {
-			return fmt.Sprintf("%s does not wait at %s; it was told %v, has seen epoch %d", k.name, k.at, k.told, k.epoch)
+			return fmt.Sprintf("%s is not waiting at %s; last error %v, last epoch %d", k.name, k.at, k.told, k.epoch)
 		}
 	}
 	if reason := w.uneven(); reason != "" {
@@ -175,17 +175,17 @@ func (w *world) status() string {
 		return h.String() + "\n" + w.clients.txns.storyOf(h)
 	}
 	if found := w.findings(); len(found) > 0 {
-		return "the doctor says: " + found[0].Problem
+		return "the doctor reports: " + found[0].Problem
 	}
 	return w.untidy()
 }
 
-// leadsWithin is how soon after the last fault and the last change each partition has a leader that
-// serves, and each node is back.
+// leadsWithin is the time after the last fault and change within which every partition must have a
+// serving leader and every node must be back.
 const leadsWithin = 15 * time.Second
 
-// heal ends all faults. The cluster must become whole, answer everything, take
-// more, and hold what it said it holds.
+// heal ends all faults. The cluster must recover, answer all requests, accept new records and hold
+// everything that it acknowledged.
 func (w *world) heal() {
 	if w.err != nil {
 		return
@@ -217,8 +217,7 @@ func (w *world) heal() {
 	if len(w.members()) < 3 && !w.trial() {
 		return
 	}
-	// From here on messages are late now and then, which is what a wake-up could be
-	// lost by.
+	// From here on, some messages are delayed, which exposes lost wake-ups.
 	w.sim.SetFaults(runtime.SimFaults{LocalDelay: 0.2, DelayMax: 30 * time.Millisecond})
 	c.last = true
 	if !w.until("every fetch waits", func() bool { return c.waiting() }) {
@@ -234,13 +233,13 @@ func (w *world) heal() {
 		}
 	}
 	if w.groupsGetOn() && w.until("new records are acknowledged", c.settled) && w.until("waiting fetches are woken", c.consumed) && w.quiet() &&
-		w.soon("nothing is left over", findingWithin, func() bool { return w.untidy() == "" }) && w.until("all replicas are level", w.level) {
+		w.soon("no resources are leaked", findingWithin, func() bool { return w.untidy() == "" }) && w.until("all replicas are caught up", w.level) {
 		w.compare()
 		w.stopAll()
 	}
 }
 
-// groupsGetOn has each group commit and read.
+// groupsGetOn checks that each group can commit and fetch offsets.
 func (w *world) groupsGetOn() bool {
 	done := 0
 	for _, k := range w.clients.committers {
@@ -258,17 +257,17 @@ func (w *world) groupsGetOn() bool {
 	return w.until("groups commit and read", func() bool { return done == len(w.clients.committers) })
 }
 
-// quiet demands that the doctor finds nothing.
+// quiet waits until the doctor has no findings.
 func (w *world) quiet() bool {
 	return w.soon("the doctor finds nothing", findingWithin, func() bool { return len(w.findings()) == 0 })
 }
 
-// serves returns why the cluster is not whole: each shard is to be led by a node
-// that is ready for all of it, and each node to serve. It is empty if it is.
+// serves returns why the cluster is not fully available, or "". Every shard must have a leader that
+// is ready for all its partitions, and every node must serve.
 func (w *world) serves() string {
 	image := w.image()
 	if image == nil {
-		return "the metadata have no leader"
+		return "the metadata shard has no leader"
 	}
 	if moves := image.Moves(); len(moves) > 0 {
 		return fmt.Sprintf("partition %d moves from shard %d to shard %d", moves[0].Partition, moves[0].From, moves[0].To)
@@ -293,13 +292,13 @@ func (w *world) serves() string {
 	all := w.members()
 	for _, n := range all {
 		if n.serves() && (n.stopping || n.Image.Load().LiveBrokers() < len(all)) {
-			return n.name + " stops, or knows of nodes that do not serve"
+			return n.name + " is stopping, or sees brokers that are not live"
 		}
 	}
 	return w.strangers(image)
 }
 
-// settled tells if no producer waits for anything.
+// settled reports whether all producers are done.
 func (c *clients) settled() bool {
 	for _, s := range c.streams {
 		if !s.ended && (len(s.queue) > 0 || s.open > 0 || s.rounds > 0) {
@@ -309,7 +308,7 @@ func (c *clients) settled() bool {
 	return true
 }
 
-// waiting tells if all consumers have read everything and wait without a timer.
+// waiting reports whether all consumers have read everything and wait without a timer.
 func (c *clients) waiting() bool {
 	for _, k := range c.consumers {
 		if !k.asleep || !k.calm {
@@ -319,7 +318,7 @@ func (c *clients) waiting() bool {
 	return c.consumed()
 }
 
-// consumed tells if all consumers have read everything.
+// consumed reports whether all consumers have read everything.
 func (c *clients) consumed() bool {
 	for _, k := range c.consumers {
 		if n, _ := k.behind(); n != nil {
@@ -329,7 +328,7 @@ func (c *clients) consumed() bool {
 	return true
 }
 
-// behind returns the leader of the consumer's partition and its end, if there is more to
+// behind returns the leader and high watermark of the consumer's partition, if there is more to
 // read.
 func (k *consumer) behind() (*node, int64) {
 	for _, n := range k.c.w.members() {
@@ -340,7 +339,7 @@ func (k *consumer) behind() (*node, int64) {
 	return nil, 0
 }
 
-// image returns the metadata as their leader has them, nil if there is none.
+// image returns the metadata leader's image, or nil if there is no leader.
 func (w *world) image() *metafsm.Image {
 	if l := w.leaderOf(metaShard); l != nil {
 		return l.Image.Load()
@@ -348,15 +347,15 @@ func (w *world) image() *metafsm.Image {
 	return nil
 }
 
-// level tells if the members are those that the metadata ask for, and all replicas have
-// applied all of their leader's log.
+// level reports whether Raft membership matches the metadata and all replicas have applied their
+// leader's whole log.
 func (w *world) level() bool { return w.uneven() == "" }
 
-// uneven returns why they are not.
+// uneven returns why level is false, or "".
 func (w *world) uneven() string {
 	image := w.image()
 	if image == nil || image.Shard(metaShard) == nil {
-		return "the metadata have no leader"
+		return "the metadata shard has no leader"
 	}
 	for _, s := range image.Shards() {
 		l := w.leaderOf(s.ID)

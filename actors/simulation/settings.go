@@ -26,10 +26,10 @@ import (
 	"chronik/wal/partlog"
 )
 
-// params is how many shards the cluster has: few, so that partitions share them.
+// params keeps the number of shards low, so that partitions share them.
 var params = placement.Params{DataShardsPerNode: 1, CoordinationShards: 1}
 
-// settings are how a simulated node does its work: in smaller pieces, and sooner.
+// settings returns the node's configuration, with small sizes and short intervals.
 func (n *node) settings() whole.Settings {
 	w := n.w
 	self := core.Self{Label: n.name, MaxLevel: metafsm.MaxLevel, Listeners: []metafsm.Listener{n.listener()}}
@@ -39,7 +39,7 @@ func (n *node) settings() whole.Settings {
 	scrub, segments := time.Duration(-1), w.weather.segments
 	if n.rotten != nil {
 		scrub = time.Second
-		segments /= 1 + w.rng.Int64N(2) // those that are mended need not end where the old ones did
+		segments /= 1 + w.rng.Int64N(2) // repaired segments need not end where the old ones did
 	}
 	atOnce := func(ctx context.Context, _ int) error { return ctx.Err() }
 	return whole.Settings{
@@ -76,7 +76,7 @@ func (n *node) settings() whole.Settings {
 	}
 }
 
-// listener is where clients find the node now.
+// listener returns the node's current client address.
 func (n *node) listener() metafsm.Listener {
 	return metafsm.Listener{Name: "PLAINTEXT", Host: fmt.Sprintf("10.0.%d.%d", n.address, n.index+1), Port: 9092}
 }

@@ -8,15 +8,16 @@ import (
 	"chronik/wal/partlog"
 )
 
-// rowOf returns the key of a record of the compacted topic, and if it deletes that. There are so
-// many keys that some are not written again for long.
+// rowOf returns the key of a record of the compacted topic, and whether it is a tombstone. There
+// are enough keys that some are not rewritten for a long time.
 func rowOf(value uint64) (key []byte, deleted bool) {
 	mixed := value * 0x9e3779b97f4a7c15 >> 32
 	return []byte{byte(mixed % 48)}, mixed/48%3 == 0
 }
 
-// checkTable demands that who reads a replica of the compacted topic has the last value of each key
-// in the end, and none that was deleted. One producer writes it, until each record is acknowledged.
+// checkTable checks that reading any replica of the compacted topic yields the last value of each
+// key and no deleted key. A single producer writes the topic and retries until every record is
+// acknowledged.
 func (l *ledger) checkTable(p place, views []*partlog.View) {
 	want := make(map[string]uint64)
 	for _, it := range l.items {

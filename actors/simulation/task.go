@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// task is code that blocks, such as jobs of actors, on a stack of its own. It runs while
-// nothing else does, from one wait to the next, so that a seed gives the same run.
+// task runs blocking code, such as an actor's job, as a coroutine. It runs exclusively, from one
+// wait to the next, which keeps a run deterministic.
 type task struct {
 	w      *world
-	n      *node // on which it runs; nil for one of the clients
+	n      *node // the node that runs it; nil for a client
 	life   int
 	name   string
 	writes writes
@@ -27,7 +27,7 @@ type task struct {
 // errAbandoned unwinds the stack of a task whose node has lost its power.
 var errAbandoned = errors.New("abandoned")
 
-// begin has a job that blocks run after a delay.
+// begin starts a blocking job after a delay.
 func (w *world) begin(n *node, name string, delay time.Duration, job func()) {
 	t := &task{w: w, n: n, name: name, writes: writers[name]}
 	if n != nil {
@@ -37,7 +37,7 @@ func (w *world) begin(n *node, name string, delay time.Duration, job func()) {
 		t.yield = yield
 		defer func() {
 			if r := recover(); r != nil && r != errAbandoned { //nolint:errorlint // it is this very value
-				panic(fmt.Errorf("%v\n%s", r, debug.Stack())) // who resumes it is of no interest
+				panic(fmt.Errorf("%v\n%s", r, debug.Stack())) // the task's stack matters, not the resumer's
 			}
 		}()
 		job()
@@ -71,7 +71,7 @@ func (t *task) resume() {
 	}
 }
 
-// sleep has the running task wait.
+// sleep suspends the running task for d.
 func (w *world) sleep(d time.Duration) {
 	t := w.running
 	w.sim.After(d, t.name, t.resume)
@@ -80,8 +80,8 @@ func (w *world) sleep(d time.Duration) {
 	}
 }
 
-// await has the running task wait until cond holds; false if the time is up or ctx was
-// cancelled before. A deadline by the machine's clock means nothing.
+// await suspends the running task until cond holds. It returns false on timeout or cancellation.
+// Real-time deadlines of ctx are ignored.
 func (w *world) await(ctx context.Context, most time.Duration, cond func() bool) bool {
 	end := w.sim.Now().Add(most)
 	if limit, ok := ctx.Value(limitKey{}).(time.Time); ok && limit.Before(end) {
@@ -105,7 +105,8 @@ type waiter struct {
 	over   bool
 }
 
-// awaitSignal has the running task wait for a signal; false if ctx ends before.
+// awaitSignal suspends the running task until the signal arrives. It returns false if ctx ends
+// first.
 func (w *world) awaitSignal(ctx context.Context, signal <-chan struct{}) bool {
 	x := &waiter{t: w.running, ctx: ctx, signal: signal}
 	if x.look() {
@@ -126,7 +127,7 @@ func (w *world) awaitSignal(ctx context.Context, signal <-chan struct{}) bool {
 	return x.came
 }
 
-// look tells if the signal has come or the wait was cancelled.
+// look reports whether the signal has arrived or the wait was canceled.
 func (x *waiter) look() bool {
 	select {
 	case <-x.signal:
@@ -141,7 +142,8 @@ func (x *waiter) look() bool {
 	return x.over
 }
 
-// wake has the tasks go on whose waits are over. It is called after each step, and looks after some.
+// wake resumes the tasks whose waits are over. It is called after each step and checks every
+// eighth.
 func (w *world) wake() {
 	if w.sim.Steps()%8 != 0 {
 		return
@@ -157,7 +159,7 @@ func (w *world) wake() {
 	})
 }
 
-// endTasks lets go of tasks that have not come to their end.
+// endTasks stops all unfinished tasks.
 func (w *world) endTasks() {
 	for _, t := range w.tasks {
 		t.stop()

@@ -9,16 +9,15 @@ import (
 	"chronik/cluster/txnfsm"
 )
 
-// The topics of transactions: what transactors write, copiers copy from the first to the
-// second.
+// The transactional topics. Transactors write to topicInput, and copiers copy it to topicCopies.
 const (
 	topicInput  = "input"
 	topicCopies = "copies"
-	// topicPassing is how topics are called that are deleted within a transaction.
+	// topicPassing is the name prefix of topics that are deleted during a transaction.
 	topicPassing = "passing"
 )
 
-// transactor writes transactions over several partitions. Some it aborts, some it forgets.
+// transactor writes transactions across several partitions. It aborts some and lets some time out.
 type transactor struct {
 	txnProducer
 	done bool
@@ -91,7 +90,7 @@ func (k *txnReader) run() {
 	}
 }
 
-// read asks for some records that are committed.
+// read fetches some committed records.
 func (k *txnReader) read() []record {
 	n := k.c.pick(k.topic, k.index)
 	from, most := k.next, 1+k.c.w.rng.IntN(1000)
@@ -115,7 +114,7 @@ func (k *txnReader) read() []record {
 	return got.records
 }
 
-// atEnd tells if the reader has everything that its partition's leader has.
+// atEnd reports whether the reader has reached the leader's high watermark.
 func (k *txnReader) atEnd() bool {
 	for _, n := range k.c.w.members() {
 		if _, l, e := n.find(k.topic, k.index); e == nil {
@@ -141,8 +140,8 @@ func (c *clients) startTransactions() {
 	}
 }
 
-// transacted tells if all transactors have committed their last transaction, and all that is
-// committed was copied.
+// transacted reports whether all transactors have committed their last transaction and all
+// committed records were copied.
 func (c *clients) transacted() bool {
 	for _, x := range c.transactors {
 		if !x.done {

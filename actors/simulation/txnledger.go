@@ -17,14 +17,14 @@ import (
 type txn struct {
 	w      *world
 	owner  string
-	story  []string // what happened to it, for people
+	story  []string // its history, for failure messages
 	values []uint64 // of its records
 	end    ending
-	asked  bool // to commit
+	asked  bool // a commit was requested
 }
 
-// ending is what a producer knows of the end of its transaction. Unless it has asked to
-// commit it, the transaction must be aborted, whatever it was told.
+// ending is a transaction's outcome as its producer knows it. Unless the producer requested a
+// commit, the transaction must be aborted, whatever the responses were.
 type ending uint8
 
 const (
@@ -33,15 +33,15 @@ const (
 	aborted
 )
 
-// txnLedger is what producers were told of their transactions, and what readers of
-// committed records got.
+// txnLedger records the responses of transactional producers and the records that read_committed
+// consumers received.
 type txnLedger struct {
 	w       *world
 	txns    []*txn
 	byValue map[uint64]*txn
 	place   map[uint64]place // of a record, as it was sent
 	read    map[place]map[int64]uint64
-	copied  map[uint64]uint64 // records of copies: of which record
+	copied  map[uint64]uint64 // source record of each copy
 	next    uint64
 }
 
@@ -58,12 +58,12 @@ func (l *txnLedger) begin(owner string) *txn {
 	return t
 }
 
-// tell notes what happens to a transaction.
+// tell adds a line to the transaction's history.
 func (t *txn) tell(format string, args ...any) {
 	t.story = append(t.story, fmt.Sprintf("%v ", t.w.sim.Now().Sub(t.w.began))+fmt.Sprintf(format, args...))
 }
 
-// failf ends the run with the transaction's story.
+// failf fails the run and includes the transaction's history.
 func (t *txn) failf(format string, args ...any) {
 	t.w.failf("%s\n%s", fmt.Sprintf(format, args...), t.told())
 }
@@ -79,7 +79,7 @@ func (l *txnLedger) record(t *txn, p place) uint64 {
 	return value
 }
 
-// ended notes what a producer was told.
+// ended records the outcome that a producer received.
 func (l *txnLedger) ended(t *txn, end ending) {
 	if t.end == undecided && end != undecided {
 		t.end = end
@@ -87,7 +87,7 @@ func (l *txnLedger) ended(t *txn, end ending) {
 	}
 }
 
-// delivered checks what somebody was given who reads committed records only.
+// delivered checks the records that a read_committed consumer received.
 func (l *txnLedger) delivered(who string, p place, records []record) {
 	seen := l.read[p]
 	if seen == nil {
@@ -98,7 +98,7 @@ func (l *txnLedger) delivered(who string, p place, records []record) {
 		t := l.byValue[r.value]
 		switch before, again := seen[r.offset]; {
 		case t == nil || l.place[r.value] != p:
-			l.w.failf("%s: %v: offset %d holds record %d, which nobody sent here", who, p, r.offset, r.value)
+			l.w.failf("%s: %v: offset %d holds record %d, which was never sent to this partition", who, p, r.offset, r.value)
 		case again && before != r.value:
 			l.w.failf("%s: %v: offset %d was record %d and is %d", who, p, r.offset, before, r.value)
 		case !t.asked:
@@ -128,7 +128,7 @@ func (l *txnLedger) check(p place, views []*partlog.View, found map[uint64]int64
 			first = records
 		}
 		if !slices.Equal(first, records) {
-			l.w.failf("%v: replicas 1 and %d have other committed records", p, i+1)
+			l.w.failf("%v: replicas 1 and %d have different committed records", p, i+1)
 			return
 		}
 		l.w.clients.ledger.checked += len(records)
@@ -149,8 +149,8 @@ func (l *txnLedger) check(p place, views []*partlog.View, found map[uint64]int64
 	}
 }
 
-// checkWhole looks if transactions were committed as a whole or not at all, and if each
-// committed record was copied once.
+// checkWhole checks that transactions are atomic and that each committed record was copied exactly
+// once.
 func (l *txnLedger) checkWhole(found map[uint64]int64) {
 	for _, t := range l.txns {
 		there := 0
@@ -189,8 +189,8 @@ func (l *txnLedger) checkWhole(found map[uint64]int64) {
 	l.w.counts["records copied"] += len(copies)
 }
 
-// readCommitted reads as consumers do that read committed records, from an offset up to
-// another and not much more than maxBytes. It returns where to go on.
+// readCommitted reads [from, to) like a read_committed consumer, in reads of about maxBytes. It
+// returns the next offset.
 func readCommitted(v *partlog.View, from, to int64, maxBytes int) (out []record, next int64, err error) {
 	next, err = eachCommitted(v, from, to, maxBytes, func(r batch.Record) error {
 		out = append(out, record{r.Offset, binary.BigEndian.Uint64(r.Value)})
@@ -261,11 +261,11 @@ func filterAborted(from int64, read *partlog.Read, rows []batch.AbortedTxn, fn f
 	return nil
 }
 
-// stableWithin is how long after the last fault, and the end of all clients, a transaction
-// may hold back readers: the longest timeout, and what it takes to abort it.
+// stableWithin is how long a transaction may block readers after faults and clients have stopped:
+// the longest timeout plus the time to abort it.
 const stableWithin = txnTimeoutMost + 5*time.Second
 
-// stable has no transaction hold back readers any more, within a bound.
+// stable waits until no transaction blocks readers, and checks the time limit.
 func (w *world) stable() bool {
 	begin := w.sim.Now()
 	ok := w.until("all transactions have ended", func() bool { return w.hangs() == nil })
@@ -308,12 +308,12 @@ func (w *world) hangs() *hanging {
 	return nil
 }
 
-// String tells where the transaction hangs.
+// String describes where the transaction hangs.
 func (h *hanging) String() string {
 	return fmt.Sprintf("a transaction holds back readers of %v at %d of %d", h.place, h.view.LastStable(), h.view.HighWatermark())
 }
 
-// storyOf tells of the transaction that holds back readers.
+// storyOf returns the history of the transaction that blocks readers.
 func (l *txnLedger) storyOf(h *hanging) string {
 	var read partlog.Read
 	defer read.Release()

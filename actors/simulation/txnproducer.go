@@ -30,8 +30,8 @@ type txnProducer struct {
 // txnTimeoutMost is the longest time that a producer lets its transactions stay open.
 const txnTimeoutMost = 2 * time.Second
 
-// call sends a request to a node and has the running task wait for the answer; nil if none
-// comes in time.
+// call sends a request to a node and suspends the running task until the response arrives. It
+// returns nil on timeout.
 func (c *clients) call(client string, n *node, timeout time.Duration, handle func(reply func(any))) (answer any) {
 	t := c.w.running
 	c.ask(client, n, timeout, handle, func(a any, _ bool) {
@@ -44,7 +44,7 @@ func (c *clients) call(client string, n *node, timeout time.Duration, handle fun
 	return answer
 }
 
-// coordinate has the coordinator answer; nil if it does not.
+// coordinate sends a request to the transaction coordinator. It returns nil without a response.
 func (x *txnProducer) coordinate(req kmsg.Request) kmsg.Response {
 	n := x.c.pick(handlers.TransactionsTopic, groupfsm.PartitionFor(x.id, txnPartitions))
 	resp, _ := x.c.call(x.name, n, 1500*time.Millisecond, func(reply func(any)) {
@@ -61,7 +61,7 @@ func (x *txnProducer) coordinate(req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-// again tells if a client asks again after an error, and has the running task wait until then.
+// again reports whether a client retries after an error and, if so, sleeps for the backoff.
 func (x *txnProducer) again(code int16) bool {
 	e := kerr.TypedErrorForCode(code)
 	if e == nil || !e.Retriable && e != kerr.ConcurrentTransactions {
@@ -74,7 +74,7 @@ func (x *txnProducer) again(code int16) bool {
 // noAnswer stands for the code of an answer that did not come.
 var noAnswer = kerr.RequestTimedOut.Code
 
-// initialize takes the transactional id, which fences whoever had it.
+// initialize acquires the transactional ID, which fences its previous owner.
 func (x *txnProducer) initialize() {
 	for {
 		req := kmsg.NewPtrInitProducerIDRequest()
@@ -99,7 +99,7 @@ func (x *txnProducer) begin() {
 	x.txn.tell("%s begins as producer %d with epoch %d", x.id, x.self.ID, x.self.Epoch)
 }
 
-// tries bounds how often a client sends something again before it gives a transaction up.
+// tries bounds a client's attempts before it abandons a transaction.
 const tries = 12
 
 // write sends a batch with unique keys. It returns false if the transaction cannot continue.
@@ -185,7 +185,7 @@ func (x *txnProducer) produce(n *node, tp txnfsm.TopicPartition, b batch.Batch, 
 	h.Ref.Send(&o.Op)
 }
 
-// add has an older client add a partition to its transaction.
+// add adds a partition to the transaction, as older clients must.
 func (x *txnProducer) add(tp txnfsm.TopicPartition) bool {
 	for range tries {
 		if x.added[tp] {
@@ -206,7 +206,7 @@ func (x *txnProducer) add(tp txnfsm.TopicPartition) bool {
 	return false
 }
 
-// end ends the transaction. It returns false if the producer needs its id anew.
+// end ends the transaction. It returns false if the producer must reinitialize.
 func (x *txnProducer) end(commit bool) bool {
 	x.txn.asked = commit
 	x.txn.tell("to be committed: %t", commit)
@@ -232,7 +232,7 @@ func (x *txnProducer) end(commit bool) bool {
 			return true
 		case x.again(code):
 			continue
-		case first: // nothing that is still on its way can commit it
+		case first: // no request in flight can commit it
 			x.c.txns.ended(x.txn, aborted)
 		}
 		x.c.w.counts["end of transaction: "+kerr.TypedErrorForCode(code).Message]++

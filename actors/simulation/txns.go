@@ -15,7 +15,7 @@ const (
 	offsetsPartitions = 2
 )
 
-// late draws if one in so many messages of transactions has a fate that is rare, and counts it.
+// late draws, with probability 1/of, whether a rare message fault triggers, and counts it.
 func (w *world) late(what string, of int) bool {
 	if w.calm || !w.weather.messages || w.rng.IntN(of) > 0 {
 		return false
@@ -24,7 +24,8 @@ func (w *world) late(what string, of int) bool {
 	return true
 }
 
-// joins asks the coordinator to add a partition to a transaction, or if it is part of it.
+// joins asks the coordinator to add a partition to a transaction, or to verify that it is part of
+// it.
 func (n *node) joins(id string, p txnfsm.Producer, add bool, tp txnfsm.TopicPartition) int16 {
 	txn, topic := kmsg.NewAddPartitionsToTxnRequestTransaction(), kmsg.NewAddPartitionsToTxnRequestTransactionTopic()
 	topic.Topic, topic.Partitions = tp.Topic, []int32{tp.Partition}
@@ -52,8 +53,8 @@ func (n *node) joins(id string, p txnfsm.Producer, add bool, tp txnfsm.TopicPart
 	return 0
 }
 
-// verify does what a request handler does before a partition that the node leads takes
-// something of a transaction: it returns what the batch has to name, or an error (rule R23).
+// verify models a request handler's check before a transactional write to a partition that the node
+// leads. It returns the guard that the batch must carry, or an error (R23).
 func (n *node) verify(id string, p txnfsm.Producer, add bool, tp txnfsm.TopicPartition) (guard uint64, e *kerr.Error) {
 	h, _, e := n.find(tp.Topic, tp.Partition)
 	if e != nil {

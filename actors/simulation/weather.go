@@ -5,26 +5,26 @@ import (
 	"time"
 )
 
-// weather is the mix of faults that a seed has (swarm testing): each kind is
-// left out in half of the runs, since frequent faults hide what rare ones show.
+// weather is a seed's mix of faults (swarm testing). Each kind is disabled in many runs, because
+// frequent faults mask the effects of rare ones.
 type weather struct {
 	crash, isolate, elect, slowDisk bool
 	proposals, messages, clocks     bool
-	writes                          bool   // fail
-	early                           bool   // there are faults while the cluster forms
-	operate                         bool   // nodes come and go
-	transactions                    bool   // or the cluster is of a level without them
-	memory                          bool   // nodes lose what they must remember
-	rot                             bool   // of that, only records
-	tight                           bool   // memory: records go to files as they are applied
-	keep                            bool   // records stay in the files of the log
-	sticky                          bool   // what replicas leave cannot be removed
-	stops                           bool   // in order
-	full                            bool   // disks are, or nearly so
-	addresses                       bool   // change with a start
-	ambush                          ambush // none, if it is empty
-	siege                           int    // which fault lasts in the end, 0 for none
-	compact                         bool   // what transactions write, and a topic with few keys
+	writes                          bool   // disk writes fail
+	early                           bool   // faults during bootstrap
+	operate                         bool   // nodes are added and removed
+	transactions                    bool   // if false, the feature level has no transactions
+	memory                          bool   // nodes lose durable state
+	rot                             bool   // state loss is limited to corrupt record files
+	tight                           bool   // little memory: records spill to files as they are applied
+	keep                            bool   // records stay in the write-ahead log's files
+	sticky                          bool   // replica directories cannot be removed
+	stops                           bool   // graceful restarts
+	full                            bool   // disks become full or nearly full
+	addresses                       bool   // addresses change at restarts
+	ambush                          ambush // zero for none
+	siege                           int    // the persistent fault at the end, 0 for none
+	compact                         bool   // compact the transactional topics and a topic with few keys
 	netDelay                        time.Duration
 	segments                        int64 // bytes
 	checkpoint                      time.Duration
@@ -51,7 +51,7 @@ func weatherOf(seed uint64) weather {
 		tight:        draw.IntN(3) == 0,
 		full:         coin(),
 	}
-	// At the level of the first release a node is known by its address.
+	// At the first release's feature level, a node is identified by its address.
 	x.addresses = coin() && x.transactions
 	if draw.IntN(3) == 0 {
 		x.ambush = x.drawAmbush(draw)
@@ -61,7 +61,7 @@ func weatherOf(seed uint64) weather {
 	}
 	x.keep, x.sticky = coin(), draw.IntN(4) == 0
 	x.rot = draw.IntN(6) == 0
-	if x.rot { // soon there are files of all kinds
+	if x.rot { // produces files of all kinds early
 		x.memory, x.compact, x.segments, x.checkpoint = true, true, 512, x.checkpoint/4
 	}
 	if x.keyed, x.drill = drawKeyed(seed); x.keyed != nil { // its drill takes the place of a siege

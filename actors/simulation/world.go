@@ -29,14 +29,14 @@ type world struct {
 	cuts      map[[2]int]bool // one-way: from, to
 	began     time.Time
 	calm      bool // faults have ended
-	stopped   bool // clients begin nothing new
+	stopped   bool // clients start no new work
 	clients   *clients
 	err       error
 	counts    map[string]int
 	met       map[string]int // see meets
 	story     []string       // see happens
 	clusterID string
-	over      bool   // nodes stop for good
+	over      bool   // the final shutdown has begun
 	waiting   string // what the operator waits for
 
 	operator operator
@@ -58,12 +58,12 @@ func newWorld(seed uint64, opts Options) *world {
 		opts: opts, groups: make(map[uint64]*group), cuts: make(map[[2]int]bool), counts: make(map[string]int), met: make(map[string]int),
 		weather: weatherOf(seed),
 	}
-	if !opts.Logger.Error().Enabled() { //nolint:zerologlint // the zero logger has no level that tells
+	if !opts.Logger.Error().Enabled() { //nolint:zerologlint // the zero logger's level does not show that it is disabled
 		opts.Logger = zerolog.New(io.Discard).Level(zerolog.ErrorLevel)
 	}
 	opts.Logger = opts.Logger.Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, said string) {
 		if strings.HasPrefix(said, "bug:") {
-			w.failf("a node says: %s", said)
+			w.failf("a node logged: %s", said)
 		}
 	}))
 	w.opts = opts
@@ -88,7 +88,7 @@ func (w *world) failf(format string, args ...any) {
 	}
 }
 
-// happens counts something and notes it in the story of the run. n may be nil.
+// happens counts an event and adds it to the run's history. n may be nil.
 func (w *world) happens(what string, n *node, detail string) {
 	w.counts[what]++
 	line := fmt.Sprintf("%8.3f s  %s", w.sim.Now().Sub(w.began).Seconds(), what)
@@ -105,7 +105,7 @@ func (w *world) delay(most time.Duration) time.Duration {
 	return time.Duration(w.rng.Int64N(int64(most) + 1))
 }
 
-// strikes draws if a fault of the model happens, and counts it.
+// strikes draws whether a fault of the Raft model triggers, and counts it.
 func (w *world) strikes(what string, percent int) bool {
 	if w.calm || !w.weather.proposals || w.rng.IntN(100) >= percent {
 		return false
@@ -114,7 +114,7 @@ func (w *world) strikes(what string, percent int) bool {
 	return true
 }
 
-// guarded runs something of a node's. What goes wrong in it is a bug.
+// guarded runs node code and reports a panic in it as a violation.
 func (w *world) guarded(n *node, call func()) {
 	defer func() {
 		if r := recover(); r != nil && (!n.up || !n.cut) {
@@ -124,12 +124,12 @@ func (w *world) guarded(n *node, call func()) {
 	call()
 }
 
-// reaches tells if what a sends gets to b.
+// reaches reports whether messages from a arrive at b.
 func (w *world) reaches(a, b *node) bool { return b.up && !w.cuts[[2]int{a.index, b.index}] }
 
 func (w *world) connected(a, b *node) bool { return w.reaches(a, b) && w.reaches(b, a) }
 
-// send carries a message between nodes: late, or not at all.
+// send delivers a message between nodes after a delay, or drops it.
 func (w *world) send(a, b *node, name string, call func()) {
 	if w.weather.messages && !w.calm && w.rng.IntN(50) == 0 {
 		w.counts["message lost"]++
@@ -159,7 +159,7 @@ func (w *world) sortedGroups() []*group {
 	return out
 }
 
-// watch is the time in which elections and the links' news are.
+// watch periodically runs elections and updates gossip and link state.
 func (w *world) watch() {
 	for _, g := range w.sortedGroups() {
 		g.look()

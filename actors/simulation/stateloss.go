@@ -14,8 +14,8 @@ import (
 	"chronik/wal/vfs"
 )
 
-// mend has a node come back without all that it had, and waits until it is a whole member
-// again, which takes nobody's help. Of three copies one may be lost at a time.
+// mend restarts a node with lost or corrupt state and waits until it has rejoined without operator
+// help. Only one of three replicas may be lost at a time.
 func (o *operator) mend(n *node) {
 	w := o.w
 	if !n.serves() || n.stopping || !w.redundant() || slices.Contains(w.states(n), "replica opening") {
@@ -31,7 +31,7 @@ func (o *operator) mend(n *node) {
 		w.happens("new disk", n, "")
 		n.crash()
 		n.drive = drive{mem: vfs.NewMem(w.rng.Uint64())}
-		n.expect = min(n.expect, len(w.nodes)*w.rng.IntN(2)) // it is started as it was, or as one that joins
+		n.expect = min(n.expect, len(w.nodes)*w.rng.IntN(2)) // with its original flags, or as a joining node
 	case dice == 1:
 		w.happens("log lost", n, "")
 		n.crash()
@@ -46,7 +46,7 @@ func (o *operator) mend(n *node) {
 	}
 	w.sleep(w.delay(time.Second))
 	n.boot()
-	w.waiting = n.name + " has yet to be a whole member again"
+	w.waiting = n.name + " has not fully rejoined yet"
 	if n.rotten != nil && w.rng.IntN(4) > 0 {
 		n.goWithoutHelp()
 	}
@@ -56,14 +56,14 @@ func (o *operator) mend(n *node) {
 	for life := -1; life != n.life || !whole(); {
 		w.await(context.Background(), time.Hour, whole)
 		if life = n.life; n.rotten != nil {
-			w.sleep(1200 * time.Millisecond) // in which all of its files are read
+			w.sleep(1200 * time.Millisecond) // time for the scrubber to read all files
 		}
 	}
 	o.mending, n.restored = nil, false
 	n.mended()
 }
 
-// restore puts a node back to a copy of its disk that is a moment old, or from before its last start.
+// restore resets a node's disk to a recent copy, possibly from before its last start.
 func (o *operator) restore(n *node) {
 	w := o.w
 	old := n.copy()
@@ -77,8 +77,9 @@ func (o *operator) restore(n *node) {
 	if n.up {
 		n.crash()
 	}
-	// Only the others can tell that a copy is old. If it came back while the one is away with which it had
-	// made a majority, two of three copies would be lacking; it takes people longer than that.
+	// Only peers can detect an outdated copy. If the node returned while the peer with which it had
+	// formed a quorum is down, two of three replicas would lack committed data. A real restore
+	// takes longer than that.
 	n.member = false
 	w.sleep(400 * time.Millisecond)
 	for _, g := range w.sortedGroups() {
@@ -87,7 +88,7 @@ func (o *operator) restore(n *node) {
 	n.drive, n.member = old, true
 }
 
-// holdsWithout tells if all voters but those of a node have what is committed.
+// holdsWithout reports whether all voters on other nodes hold everything that is committed.
 func (g *group) holdsWithout(n *node) bool {
 	l := g.w.leaderOf(g.id)
 	if l == nil {
@@ -99,7 +100,7 @@ func (g *group) holdsWithout(n *node) bool {
 	})
 }
 
-// lose removes something from the disk of a node that does not run.
+// lose deletes a path from the disk of a stopped node.
 func (n *node) lose(name string) {
 	err := n.mem.RemoveAll(name)
 	if err == nil {
@@ -110,8 +111,8 @@ func (n *node) lose(name string) {
 	}
 }
 
-// redundant tells if each shard has three voters, all of them at members that know each other, and
-// nothing is about to change that.
+// redundant reports whether each shard has three voters on registered members and no replica is
+// leaving.
 func (w *world) redundant() bool {
 	image, all := w.image(), w.members()
 	if image == nil || len(all) < 3 || w.strangers(image) != "" {
@@ -132,8 +133,8 @@ func (w *world) redundant() bool {
 	return true
 }
 
-// strangers returns how the nodes that the metadata have differ from those that there are, empty if
-// not at all: each has to be there once, by its name and its present address.
+// strangers returns how the brokers in the metadata differ from the actual nodes, or "". Each node
+// must be listed once, with its name and current address.
 func (w *world) strangers(image *metafsm.Image) string {
 	all := w.members()
 	for _, n := range all {
@@ -143,7 +144,7 @@ func (w *world) strangers(image *metafsm.Image) string {
 		b := image.BrokerByName(n.Name)
 		switch {
 		case b == nil || b.Fenced:
-			return n.name + " counts as away"
+			return n.name + " is fenced or not registered"
 		case !slices.Equal(b.Listeners, []metafsm.Listener{n.listener()}):
 			return fmt.Sprintf("clients are sent to %v for %s, which is at %v", b.Listeners, n.name, n.listener())
 		case image.HasLabels() && b.Label != n.name:
@@ -151,12 +152,12 @@ func (w *world) strangers(image *metafsm.Image) string {
 		}
 	}
 	if len(image.Brokers()) != len(all) {
-		return fmt.Sprintf("the metadata have %d nodes, and there are %d", len(image.Brokers()), len(all))
+		return fmt.Sprintf("the metadata lists %d nodes, but the cluster has %d", len(image.Brokers()), len(all))
 	}
 	return ""
 }
 
-// excuse returns what a node says that it waits for, as the end of a sentence.
+// excuse returns the node's startup status as a message suffix.
 func (n *node) excuse() string {
 	if !n.up || n.Status() == "" {
 		return ""

@@ -6,8 +6,9 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// trial has somebody try a second node beside a single one, and stop it in order. The first one has
-// to go on alone, also after a restart, and the second one to get its copies back when it returns.
+// trial adds a second node to a single-node cluster and shuts one of them down gracefully. The
+// other must keep serving, also after a restart, and the stopped node must regain its replicas when
+// it returns.
 func (w *world) trial() bool {
 	if len(w.members()) == 1 {
 		w.add()
@@ -21,9 +22,9 @@ func (w *world) trial() bool {
 		return w.until(n.name+" has stopped", func() bool { return !n.up })
 	}
 	alone := func(n *node) bool {
-		return w.soon(n.name+" goes on alone", leadsWithin, w.led) && w.groupsGetOn()
+		return w.soon(n.name+" serves alone", leadsWithin, w.led) && w.groupsGetOn()
 	}
-	if !whole("both nodes have all copies") {
+	if !whole("both nodes have all replicas") {
 		return false
 	}
 	all := w.members()
@@ -37,10 +38,10 @@ func (w *world) trial() bool {
 	}
 	w.happens("node returns", goes, "")
 	goes.boot()
-	return whole("the node that was stopped has its copies back")
+	return whole("the stopped node has its replicas back")
 }
 
-// paired tells if two nodes vote in each shard with records.
+// paired reports whether every shard except the metadata shard has two voters.
 func (w *world) paired() bool {
 	return !slices.ContainsFunc(w.image().Shards(), func(s *metafsm.Shard) bool { return s.ID != metaShard && s.Voters() != 2 })
 }

@@ -17,24 +17,24 @@ import (
 	"chronik/wal/vfs"
 )
 
-// damage is what has happened to records on a disk and has yet to be mended.
+// damage describes injected corruption that is not repaired yet.
 type damage struct {
-	hit []span // what it may cost; all else has to stay readable
-	bad string // a file that the disk does not give
-	// help is how many more questions for records the other nodes answer; negative for all.
+	hit []span // ranges that may be unreadable; all others must stay readable
+	bad string // a file whose reads fail
+	// help is how many more record requests the peers answer; negative for all.
 	help int
 	// source is the only node that answers them; nil for any.
 	source *node
 }
 
-// span is offsets of a partition, [from, to).
+// span is an offset range of a partition, [from, to).
 type span struct {
 	partition uint64
 	from, to  int64
 }
 
-// excuses tells if a read may fail. d may be nil. The disk's own error may also meet those who read
-// beside the bad file, until the node has taken it for damage.
+// excuses reports whether a read may fail. d may be nil. Reads next to the bad file may also get
+// the I/O error until the node has marked the file as corrupt.
 func (d *damage) excuses(partition uint64, offset int64, err error) bool {
 	return d != nil && slices.ContainsFunc(d.hit, func(s span) bool {
 		return s.partition == partition && (s.from <= offset && offset < s.to || errors.Is(err, syscall.EIO))
@@ -65,13 +65,14 @@ func (d *damage) helped(by *node) bool {
 	return answered
 }
 
-// rot has a bit flip in a file with records, or the file be gone, or unreadable. The node does not run.
+// rot flips a bit in a record file, deletes the file or makes it unreadable. The node must be
+// stopped.
 func (n *node) rot() {
 	kinds := [][]string{{".spill"}, {".log", ".kept", ".wal"}}[n.w.rng.IntN(2)]
 	n.rotOneOf(func(file string) bool { return slices.Contains(kinds, path.Ext(file)) })
 }
 
-// rotOneOf does that to one of the files that match.
+// rotOneOf corrupts one of the matching files.
 func (n *node) rotOneOf(matches func(file string) bool) {
 	w := n.w
 	files := slices.DeleteFunc(n.filesBelow(path.Join(dataDir, "replicas")), func(f string) bool {
@@ -114,13 +115,13 @@ func (n *node) overwrite(name string, at int64, b byte) {
 	}
 }
 
-// spansOf returns the records that depend on a byte of a file, or on any if at is negative. It goes
-// by the formats, not by what the product makes of them.
+// spansOf returns the records that depend on one byte of a file, or on any byte if at is negative.
+// It parses the formats independently of the product's code.
 func (n *node) spansOf(name string, content []byte, at int64) (hit []span) {
 	switch path.Ext(name) {
 	case ".spill":
 		hit = extentsOf(content, at)
-	case ".wal": // other partitions may have it by other names
+	case ".wal": // other partitions may hold hard links to it
 		for _, f := range n.filesBelow(path.Dir(path.Dir(name))) {
 			if path.Ext(f) == ".kept" {
 				hit = append(hit, n.segmentOf(f))
@@ -135,12 +136,13 @@ func (n *node) spansOf(name string, content []byte, at int64) (hit []span) {
 	return hit
 }
 
-// gapBefore returns from where on compaction has left nothing below an offset: who reads there goes on to it.
+// gapBefore returns the start of the compaction gap that ends at offset. A read in the gap
+// continues to offset.
 func (n *node) gapBefore(dir string, offset int64) int64 {
 	for _, f := range slices.Backward(n.filesBelow(dir)) {
 		if own := numbersOf(f); path.Ext(f) == ".log" && len(own) > 1 && own[1] == offset {
 			offset = own[0]
-			_ = partlog.DumpSegment(n.mem, f, func(_ int64, b batch.Batch) error { // as far as it is sound
+			_ = partlog.DumpSegment(n.mem, f, func(_ int64, b batch.Batch) error { // up to the first corrupt batch
 				offset = b.NextOffset()
 				return nil
 			})
@@ -149,7 +151,8 @@ func (n *node) gapBefore(dir string, offset int64) int64 {
 	return offset
 }
 
-// numbersOf returns those in the name of a segment: its base offset, and its end and more if it was rewritten.
+// numbersOf returns the numbers in a segment's name: its base offset and, if it was rewritten, its
+// end offset and more.
 func numbersOf(name string) (out []int64) {
 	for s := range strings.SplitSeq(strings.TrimSuffix(path.Base(name), path.Ext(name)), "-") {
 		x, _ := strconv.ParseInt(s, 10, 64) // the names are the node's
@@ -158,11 +161,11 @@ func numbersOf(name string) (out []int64) {
 	return out
 }
 
-// extentsOf does that for a spill file. A wrong bit in its directory costs nothing.
+// extentsOf is spansOf for a spill file. A flipped bit in its directory affects no records.
 func extentsOf(file []byte, at int64) (hit []span) {
 	const footer, entry = 40, 48
 	if len(file) < footer || !strings.HasSuffix(string(file), "CHRSPILL") {
-		return nil // no checkpoint counts on it
+		return nil // no checkpoint references it
 	}
 	field := func(b []byte, i int) int64 { return int64(binary.BigEndian.Uint64(b[8*i:])) }
 	end := len(file) - footer
@@ -193,7 +196,7 @@ func (n *node) segmentOf(name string) span {
 func (n *node) filesBelow(name string) (files []string) {
 	names, err := n.mem.List(name)
 	if err != nil {
-		return []string{name} // it is no directory
+		return []string{name} // not a directory
 	}
 	for _, each := range names {
 		files = append(files, n.filesBelow(path.Join(name, each))...)
@@ -201,15 +204,15 @@ func (n *node) filesBelow(name string) (files []string) {
 	return files
 }
 
-// refuseReads has the disk of a process that begins not give the file that is bad.
+// refuseReads makes reads of the bad file fail in a starting process.
 func (n *node) refuseReads() {
 	if n.rotten != nil && n.rotten.bad != "" {
 		n.unread = n.fs.Inject(vfs.Rule{Ops: vfs.OpRead, Path: n.rotten.bad, Err: syscall.EIO})
 	}
 }
 
-// goWithoutHelp has the other nodes stop answering a node with damage, perhaps in the middle of a
-// repair. It may be the only one left: whatever it does meanwhile must cost it nothing more.
+// goWithoutHelp makes the peers stop serving records to a corrupt node, possibly in the middle of a
+// repair. The node may hold the only replica left, so it must not lose more data meanwhile.
 func (n *node) goWithoutHelp() {
 	w := n.w
 	n.rotten.help = max(0, w.rng.IntN(6)-1)
@@ -227,7 +230,7 @@ func (n *node) goWithoutHelp() {
 	n.rotten.help = -1
 }
 
-// mended ends the time in which records of a node may be unreadable.
+// mended ends the period in which the node's records may be unreadable.
 func (n *node) mended() {
 	if n.rotten = nil; n.up {
 		if n.unread != nil {
@@ -239,7 +242,7 @@ func (n *node) mended() {
 	}
 }
 
-// unreadable takes that a client cannot read records, for which only rot is a reason.
+// unreadable handles a failed client read. Only injected corruption justifies one.
 func (n *node) unreadable(p place, offset int64, err error) {
 	if n.rotten == nil {
 		n.w.failf("%s: %v cannot be read at %d: %v", n.name, p, offset, err)

@@ -10,13 +10,14 @@ import (
 	"chronik/cluster/metafsm"
 )
 
-// events are what can meet a node, and with it its replicas, their shards and the moves that it leads:
-// all faults, and what the operator does to it.
+// events are the faults and operator actions that can hit a node, and with it its replicas, their
+// shards and the moves that it leads.
 var events = []string{
 	"power cut", "power cut of all", "isolation", "election", "slow disk", "disk nearly full", "clock set", "stop", "drain", "removal", "loss of memory",
 }
 
-// lives are the states of each. An event that cannot meet one of them stands there with the reason.
+// lives lists the states of nodes, replicas, shards and moves. Each state maps the events that
+// cannot occur in it to the reason.
 var lives = map[string]map[string]string{
 	"node down": {
 		"power cut": isDown, "power cut of all": isDown, "election": isDown, "stop": isDown, "drain": isDown, "removal": "it is removed as it dies", "loss of memory": isWhole,
@@ -41,15 +42,16 @@ var lives = map[string]map[string]string{
 }
 
 const (
-	isDown     = "nothing of it runs"
-	isStarting = "a start that is given up is the end of a process"
-	isWhole    = "of three copies one may be lost at a time, so that all are there before"
+	isDown     = "the node is not running"
+	isStarting = "an aborted start is a process exit"
+	isWhole    = "only one of three replicas may be lost at a time, so all must be healthy first"
 	isUnknown  = "the cluster does not know it"
-	oneChange  = "people change one node after the other"
+	oneChange  = "operators change one node at a time"
 )
 
-// Unmet compares what runs have met, see Report.Met, with all that can happen: missing has what no seed
-// had yet, wrong what cannot be.
+// Unmet compares the coverage of runs (Report.Met) with the table of states and events. missing
+// lists possible combinations that no seed reached, and wrong lists reached combinations that
+// should be impossible.
 func Unmet(met map[string]int) (missing, wrong []string) {
 	all := make(map[string]bool)
 	for _, life := range slices.Sorted(maps.Keys(lives)) {
@@ -67,14 +69,14 @@ func Unmet(met map[string]int) (missing, wrong []string) {
 	}
 	for _, meeting := range slices.Sorted(maps.Keys(met)) {
 		if !all[meeting] {
-			wrong = append(wrong, meeting+" is in no table")
+			wrong = append(wrong, meeting+" is not in the coverage table")
 		}
 	}
 	return missing, wrong
 }
 
-// meets notes in which states an event finds a node, its replicas, their shards, and the moves of
-// partitions that it takes part in as a leader. Tests hold that against a table of what can meet.
+// meets records the states in which an event finds a node, its replicas, their shards and the moves
+// that it leads. Tests compare the result with the coverage table.
 func (w *world) meets(event string, n *node) {
 	w.happens(event, n, "")
 	for _, state := range w.states(n) {
@@ -113,11 +115,11 @@ func (w *world) states(n *node) []string {
 	return states
 }
 
-// ambush is a cell of the table that a run waits for: by chance an event would hardly ever meet a
-// state that lasts a few milliseconds.
+// ambush is a combination of state and event that a run waits for. A random event would rarely hit
+// a state that lasts a few milliseconds.
 type ambush struct{ state, event string }
 
-// drawAmbush returns a cell that can happen, and brings about the weather in which it does.
+// drawAmbush draws a possible combination and enables the faults that it needs.
 func (x *weather) drawAmbush(draw *rand.Rand) (a ambush) {
 	for never := true; never; {
 		a = ambush{rare[draw.IntN(len(rare))], events[draw.IntN(len(events))]}
@@ -128,14 +130,14 @@ func (x *weather) drawAmbush(draw *rand.Rand) (a ambush) {
 	return a
 }
 
-// rare are the states that are worth it.
+// rare are the states that need an ambush.
 var rare = []string{
 	"node new", "node without its memory", "node stopping", "node drained", "replica opening", "replica filling", "replica without a leader",
 	"move copying, led at its source", "move copying, led at its goal", "move sealed, led at its source", "move sealed, led at its goal",
 }
 
-// pounce has the event that the run waits for meet a node in that state. It returns false if there
-// is none, or none that the event can meet at the moment.
+// pounce applies the ambush's event to a node in the ambush's state. It returns false if there is
+// no such node or the event cannot be applied now.
 func (w *world) pounce(strike func(*node)) bool {
 	a := w.weather.ambush
 	cell := a.state + ": " + a.event
@@ -148,7 +150,7 @@ func (w *world) pounce(strike func(*node)) bool {
 	})
 }
 
-// lurk has the fault strike that the run waits for, once it can.
+// lurk injects the ambush's fault as soon as the state occurs.
 func (w *world) lurk(f *fault) {
 	if w.calm || w.err != nil || w.pounce(func(n *node) { f.strike(w, n) }) {
 		return

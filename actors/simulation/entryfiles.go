@@ -9,8 +9,8 @@ import (
 // logFileBytes is the size at which the next file of a log begins.
 const logFileBytes = 2 << 10
 
-// entryFiles gives a replica's entries the files in which partitions may keep their records. The model
-// of the log has none, so they are written when a flush asks for them.
+// entryFiles provides the log files in which partitions may keep their records. The log model has
+// no files, so they are written when a flush needs them.
 type entryFiles struct {
 	n         *node
 	shard, id uint64

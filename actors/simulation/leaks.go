@@ -10,7 +10,7 @@ import (
 	"chronik/wal/partlog"
 )
 
-// borrowed is what the parts of a process take and have to give back.
+// borrowed tracks the resources that a process must release.
 type borrowed struct {
 	tails     *partlog.Budget
 	files     *partlog.FileCache
@@ -25,11 +25,11 @@ func newBorrowed(tight bool) borrowed {
 	return borrowed{tails: partlog.NewBudget(1 << 20), files: partlog.NewFileCache(64)}
 }
 
-// checkReturned demands of a node that has stopped that it holds nothing and owes nobody an answer.
+// checkReturned checks that a stopped node holds no resources and has no unanswered operations.
 func (n *node) checkReturned() {
-	// Jobs are told and not waited for, and messages may be late.
+	// Jobs are canceled without waiting, and messages may be delayed.
 	if !n.w.await(context.Background(), time.Second, func() bool { return n.kept() == "" }) {
-		n.w.failf("%s has stopped and has still %s", n.name, n.kept())
+		n.w.failf("%s has stopped but still holds %s", n.name, n.kept())
 	}
 }
 
@@ -56,8 +56,8 @@ func (n *node) kept() string {
 	return ""
 }
 
-// untidy returns what a node that runs holds though nothing is under way, empty if nothing: a
-// proposal in a window, or files and logs of replicas that it does not have.
+// untidy returns what an idle node has leaked, or "": an unresolved proposal, or files and logs of
+// replicas that it no longer hosts.
 func (n *node) untidy() string {
 	image := n.Image.Load()
 	dirs, err := n.Dir.Stored()
@@ -76,7 +76,7 @@ func (n *node) untidy() string {
 	return ""
 }
 
-// untidy is the same of all nodes.
+// untidy returns the first leak of any node.
 func (w *world) untidy() string {
 	for _, n := range w.members() {
 		if why := n.untidy(); why != "" {
@@ -86,7 +86,7 @@ func (w *world) untidy() string {
 	return ""
 }
 
-// stopAll stops all nodes at about the same time, each of which has to do that cleanly.
+// stopAll stops all nodes at about the same time. Each must shut down cleanly.
 func (w *world) stopAll() {
 	w.over = true
 	all := w.members()

@@ -34,7 +34,7 @@ func manual(t *testing.T, root string) map[string]string {
 	require.NoError(t, err)
 	paths = append(paths, nested...)
 	pages := make(map[string]string)
-	for _, path := range append(paths, filepath.Join(root, "README.md"), filepath.Join(root, "ARCHITECTURE.md")) {
+	for _, path := range append(paths, filepath.Join(root, "README.md"), filepath.Join(root, "ARCHITECTURE.md"), filepath.Join(root, "CONTRIBUTING.md"), filepath.Join(root, "CHANGELOG.md")) {
 		text, err := os.ReadFile(path)
 		require.NoError(t, err)
 		rel, err := filepath.Rel(root, path)
@@ -52,7 +52,7 @@ func TestManualNamesWhatExists(t *testing.T) {
 	for page, text := range manual(t, root) {
 		for _, m := range codeSpan.FindAllStringSubmatch(text, -1) {
 			// The product's default directories are named chronik-data, chronik-secure and so on.
-			if repoPath.MatchString(m[1]) && !strings.HasPrefix(m[1], "chronik-") {
+			if repoPath.MatchString(m[1]) && !strings.HasPrefix(strings.TrimPrefix(m[1], "./"), "chronik-") {
 				_, err := os.Stat(filepath.Join(root, m[1]))
 				require.NoError(t, err, "%s names `%s`", page, m[1])
 			}

@@ -57,7 +57,7 @@ var benchWorkloads = []struct{ name, short, long string }{
 	{bench.Mixed, "Produce while several consumers read every record", "Produce at --rate while each of --consumers reads every new record."},
 	{bench.ManyPartitions, "Produce to 1,000 partitions round-robin", "Produce to many partitions, sending each record to the next partition."},
 	{bench.ManyClients, "Produce with 64, 128 and 1,000 clients", "Produce 256-byte records once for each value of --clients. The clients share --concurrency\nrecords in flight, with at least one each."},
-	{bench.CatchUp, "Produce while a lagging consumer catches up", "Produce at --rate, first alone and then while consumers read a backlog of --preload records.\nThe result shows how those consumers affect produce latency."},
+	{bench.CatchUp, "Produce while a lagging consumer catches up", "Produce at --rate, first alone and then while consumers read a backlog of --preload\nrecords. The result shows how those consumers affect produce latency."},
 	{bench.Failover, "Produce while a node fails", "Produce at --rate, and make the leader of partition 0 fail after a third of the duration.\nWith --server the node is killed. --fault-command runs a command instead, which gets the\nnode ID in the environment variable CHRONIK_NODE."},
 	{bench.PartitionSweep, "Produce to topics of 1 to 10,000 partitions", "Produce round-robin, once for each value of --partitions."},
 	{bench.SizeSweep, "Produce records of 64 bytes to 256 KiB", "Produce once for each value of --record-size."},

@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -38,6 +39,16 @@ func OneArg(what string) cobra.PositionalArgs {
 			return nil
 		}
 		return WithHint(cmd, fmt.Errorf("one %s expected, not %d: %s", what, len(a), strings.Join(a, " ")))
+	}
+}
+
+// SomeArgs requires at least one argument, named by what in errors. None may be empty.
+func SomeArgs(what string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, a []string) error {
+		if len(a) == 0 || slices.Contains(a, "") {
+			return WithHint(cmd, fmt.Errorf("%s is missing", what))
+		}
+		return nil
 	}
 }
 

@@ -34,7 +34,8 @@ var foreignFlags = []foreignFlag{
 	{"topic", "topic", "", "give the topic as an argument"},
 	{"topic", "entity-type entity-name", "", "give the topic as an argument"},
 
-	{"produce", "topic", "", "give the topic as an argument"},
+	{"produce", "K", "key-separator", "use -k for the key separator"},
+	{"produce", "topic t", "", "give the topic as an argument"},
 	{"produce", "compression-codec", "compression", "use --compression CODEC"},
 	{"produce", "request-required-acks", "acks", "use --acks all, 1 or 0"},
 	{"produce", "property reader-property", "key-separator", "use --key-separator for keys and --header for headers"},
@@ -44,6 +45,10 @@ var foreignFlags = []foreignFlag{
 	{"consume", "isolation-level", "read-committed", "use --read-committed; the default is read_uncommitted"},
 	{"consume", "property formatter formatter-property", "format", `use --format, such as --format '%k\t%v\n', or --json`},
 	{"consume", "timeout-ms", "until-end", "use --until-end to stop at the end of the topic"},
+	{"consume", "J", "json", "use --json"},
+	{"consume", "c", "max-messages", "use -n to limit the number of records"},
+	{"consume", "G", "group", "use -g for the group"},
+	{"consume", "K", "format", `use --format, such as --format '%k:%v\n'`},
 	{"consume", "num", "max-messages", ""},
 
 	{"group reset", "to-earliest", "from-beginning", ""},

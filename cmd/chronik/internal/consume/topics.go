@@ -30,13 +30,10 @@ type topicChoice struct{ names, patterns []string }
 
 // topicArgs requires at least one topic.
 func topicArgs(cmd *cobra.Command, a []string) error {
-	switch {
-	case len(a) == 0 && cmd.Flags().Changed("from-time"): // In kcat, -t is the topic.
+	if len(a) == 0 && cmd.Flags().Changed("from-time") { // In kcat, -t is the topic.
 		return cli.WithHint(cmd, errors.New("topic name is missing: give it as an argument, because -t means --from-time"))
-	case len(a) == 0 || slices.Contains(a, ""):
-		return cli.WithHint(cmd, errors.New("topic name is missing"))
 	}
-	return nil
+	return cli.SomeArgs("topic name")(cmd, a)
 }
 
 // chooseTopics parses the arguments.

@@ -27,7 +27,7 @@ every group; the exit code is 0 only if all were deleted.
 --json prints an object with deleted, an array of names.`,
 		Example: `  chronik group delete billing
   chronik group delete billing audit --yes`,
-		Args: cli.Args(cobra.MinimumNArgs(1)),
+		Args: cli.SomeArgs("group name"),
 		RunE: f.run,
 	}
 	f.Add(cmd, "print the deleted groups as JSON")

@@ -27,7 +27,7 @@ deleted.
 --json prints an object with deleted, an array of names.`,
 		Example: `  chronik topic delete orders
   chronik topic delete orders payments --yes`,
-		Args: cli.Args(cobra.MinimumNArgs(1)),
+		Args: cli.SomeArgs("topic name"),
 		RunE: f.run,
 	}
 	f.Add(cmd, "print the deleted topics as JSON")

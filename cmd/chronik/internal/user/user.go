@@ -215,7 +215,7 @@ type deleteFlags struct {
 func newDelete() *cobra.Command {
 	var f deleteFlags
 	cmd := &cobra.Command{
-		Use: "delete NAME...", Short: "Delete users and close their connections", Aliases: []string{"rm"}, Args: cli.Args(cobra.MinimumNArgs(1)),
+		Use: "delete NAME...", Short: "Delete users and close their connections", Aliases: []string{"rm"}, Args: cli.SomeArgs("user name"),
 		Long: `Delete users. A Chronik cluster closes their connections within two seconds. The
 command asks for confirmation on a terminal, and requires --yes otherwise.
 

@@ -9,18 +9,18 @@ import (
 
 // Certificate is the state of one of a node's TLS servers.
 type Certificate struct {
-	To      string    // who connects to it
-	Flags   string    // the flags that name the certificate and its key
-	Expires time.Time // of the node's own certificate
-	Problem string    // why a file is not in force, empty if all are
+	To      string    // the server's clients, as named in messages
+	Flags   string    // the flags that name the certificate and key files
+	Expires time.Time // expiry of the node's own certificate
+	Problem string    // why a changed file was not loaded; empty if all were
 	// Flaw completes the sentence "the certificate ...", if clients reject it for another reason than
 	// its expiry.
 	Flaw string
-	// Intermediate, CA and CRL are those that expire first.
+	// Intermediate, CA and CRL are the first of their kind to expire.
 	Intermediate, CA, CRL Expiry
 }
 
-// Expiry is the end of the validity of a CA's certificate or CRL. It is zero if there is none.
+// Expiry is the expiry of a CA certificate or CRL. It is zero if there is none.
 type Expiry struct {
 	Subject string // of the CA
 	At      time.Time

@@ -7,8 +7,8 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// Clock is by how much the machine's clock is ahead of the time that the node goes by, 0 if
-// it is right, and since when.
+// Clock describes a difference between the system clock and the node's own wall clock: how far the
+// system clock is ahead (0 if they agree), and since when.
 type Clock struct {
 	Ahead time.Duration
 	Since time.Time

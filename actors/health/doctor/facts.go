@@ -1,6 +1,7 @@
-// Package doctor judges how a node gets on. It holds no clock and asks nobody: facts
-// go in, findings come out. What a symptom is and how long it must last stands in
-// limits.go; [Record] remembers since when it is seen.
+// Package doctor turns facts about a node into health findings. It reads no clock and does no I/O:
+// the caller collects [Facts] and passes them to [Record.Examine], which reports the symptoms that
+// have lasted long enough. [Merge] combines the findings of several nodes. The thresholds are in
+// limits.go.
 package doctor
 
 import (
@@ -13,34 +14,34 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// Facts are what a node knows about itself at one moment.
+// Facts is a snapshot of a node's state.
 type Facts struct {
 	Now      time.Time
 	Node     int32             // broker id
-	Actors   []Actor           // that are waited for longer than [HotAfter]
-	Requests []conn.Unanswered // that wait longer than [AnswerAfter]
+	Actors   []Actor           // backlogged for longer than [HotAfter]
+	Requests []conn.Unanswered // without a response for longer than [AnswerAfter]
 	Credits  Credits
 	Shards   []Shard
 	Groups   []Group
-	// Transactions are those that should have ended.
+	// Transactions lists the transactions that should have completed.
 	Transactions []Transaction
 	Disk         Disk
 	Clock        Clock
 	// Compaction lists the partitions whose compaction is stuck.
 	Compaction []retention.Stall
-	// Certificates are those that the node shows.
+	// Certificates has one entry for each of the node's TLS servers.
 	Certificates []Certificate
-	// Weaknesses are the security problems that the node knows of.
+	// Weaknesses lists the known security problems.
 	Weaknesses []Weakness
 	// Members are the running members of the cluster, this node included.
 	Members []Member
 	Memory  Memory
 	Racks   Racks
-	// WithoutThem says how to go on if the majority of a shard never comes back.
+	// WithoutThem is the advice for a shard that has permanently lost its quorum.
 	WithoutThem string
-	// Unreached are the nodes to which this one has no link.
+	// Unreached lists the peers to which this node has no link.
 	Unreached []Peer
-	// Unready is how long a shard has been led here without being ready to serve.
+	// Unready is the longest time for which a shard has been led here without being ready.
 	Unready time.Duration
 }
 
@@ -48,58 +49,59 @@ type Facts struct {
 type Peer struct {
 	ID   int32
 	Name string
-	Via  int32 // a node that has links to both, 0 for none
+	Via  int32 // a node that is linked to both this node and the peer; 0 for none
 }
 
-// Actor is one that somebody waits for.
+// Actor is an actor with a backlog.
 type Actor struct {
 	Name  string
 	Cause runtime.Cause
-	// Waited is how long its first message waits or its turn lasts, the longer.
+	// Waited is the age of its oldest message or the duration of its current turn, whichever is
+	// longer.
 	Waited time.Duration
 }
 
-// Credits are those for the bytes of requests.
+// Credits describes the memory reserved for client requests, in bytes.
 type Credits struct {
 	InUse int64
-	// Held are those that requests in flight account for. The two are not read at
-	// the same moment: on a busy node they differ a little, in both directions.
+	// Held is the part that in-flight requests account for. The two values are not read atomically,
+	// so on a busy node they differ slightly in either direction.
 	Held int64
 }
 
-// Shard is one of the cluster's. What only its leader knows is there if that is
-// this node.
+// Shard is the state of one of the cluster's shards. Replication progress is known only if this
+// node leads it.
 type Shard struct {
 	adminapi.Shard
-	Leaderless string   // says that there is no leader, else empty
-	Lost       bool     // it has none because a majority of its voters is away
-	Away       []int32  // its voters that are away, if it has no leader
-	Faults     []string // say what is wrong with its replicas' files and states
-	// Waited is how long the oldest proposal of this node has had no outcome.
+	Leaderless string   // describes the missing leader; empty if there is one
+	Lost       bool     // there is no leader because a quorum of voters is unreachable
+	Away       []int32  // the unreachable voters, if there is no leader
+	Faults     []string // describe corrupt or diverged replicas
+	// Waited is the age of this node's oldest unresolved proposal.
 	Waited time.Duration
 }
 
-// Group is a consumer group with members that this node coordinates.
+// Group is a non-empty consumer group that this node coordinates.
 type Group struct {
 	groupfsm.Status
-	// Behind are those of its quiet partitions that have records for it.
+	// Behind lists the partitions that have unread records but no recent offset commit.
 	Behind []groupfsm.Commit
 }
 
-// Transaction is one that should have ended: it is decided and some partitions do not take that,
-// or it hangs in a partition and nobody will end it.
+// Transaction is a transaction that should have completed. Either it is decided and some partitions
+// do not accept its marker, or it is hanging: open in a partition with no coordinator to end it.
 type Transaction struct {
 	ID         string // the transactional id; empty if it hangs
 	Commit     bool   // the outcome, if it is decided
-	Producer   int64  // of one that hangs
-	Offset     int64  // where that begins
+	Producer   int64  // the producer id of a hanging transaction
+	Offset     int64  // the first offset of a hanging transaction
 	Since      time.Time
 	Partitions []adminapi.TopicPartitions
 }
 
-// Disk is how fast the write-ahead log's disk is, and if there is room on it.
+// Disk describes the latency and free space of the disk that holds the write-ahead log.
 type Disk struct {
-	Full    bool          // too little is free: the node refuses records
-	Fsync   time.Duration // mean of those that ended since the last look, 0 for none
-	Writing time.Duration // how long the write under way has lasted, 0 for none
+	Full    bool          // free space is so low that the node rejects writes
+	Fsync   time.Duration // mean fsync time since the last check; 0 for none
+	Writing time.Duration // duration of the write in flight; 0 for none
 }

@@ -9,14 +9,14 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// A node that is away shows in each shard that has a replica there, on every node that leads
-// one. That is one cause, and people are told of it once.
+// An unreachable node affects every shard with a replica on it, and each leader of such a shard
+// reports it. Folding reports this one cause once.
 
-// fold puts what comes from a node that is away into the finding about that node, and makes
-// one finding of all shards that have no leader for want of the same nodes.
+// fold merges the effects of an unreachable node into the finding about that node. It also combines
+// the shards that are leaderless because of the same unreachable nodes into one finding.
 func fold(all []adminapi.Finding) []adminapi.Finding {
 	out := make([]adminapi.Finding, 0, len(all))
-	about := make(map[string]int) // findings about nodes, by subject
+	about := make(map[string]int) // index in out of the finding about a node, by subject
 	for _, kind := range []string{adminapi.KindSilentNode, adminapi.KindCutLink} {
 		for i := range all {
 			f := &all[i]
@@ -60,7 +60,7 @@ func fold(all []adminapi.Finding) []adminapi.Finding {
 	return out
 }
 
-// Silence is the finding that a node does not tell how it is.
+// Silence returns the finding for a node that does not report its health.
 func Silence(id int32, name, why string) adminapi.Finding {
 	return adminapi.Finding{
 		Kind: adminapi.KindSilentNode, Subject: nodeSubject(id), Nodes: []int32{}, Topics: []adminapi.TopicPartitions{}, Groups: []string{},
@@ -69,17 +69,18 @@ func Silence(id int32, name, why string) adminapi.Finding {
 	}
 }
 
-// SilenceAdvice is what to do about a node that does not answer.
+// SilenceAdvice is the remedy for a node that does not respond.
 const SilenceAdvice = "see if it runs, and what its log says; one that is gone for good is taken out by 'chronik cluster remove'"
 
 func nodeSubject(id int32) string { return fmt.Sprintf("node %d", id) }
 
-// sameLoss tells if shards have no leader because the same nodes are away.
+// sameLoss reports whether two findings are about shards that lack the same unreachable voters.
 func sameLoss(a, b *adminapi.Finding) bool {
 	return a.Kind == b.Kind && len(a.Missing) > 0 && slices.Equal(a.Missing, b.Missing)
 }
 
-// nameShards says of several shards what was said of the first one.
+// nameShards rewrites a finding about one leaderless shard to cover all shards that it has
+// absorbed.
 func nameShards(f *adminapi.Finding) {
 	f.Shard, f.Subject = 0, "shards without "+nodesText(f.Missing)
 	f.Problem = fmt.Sprintf("%d shards have no leader: %s away, and with that the majority of their voters", len(f.Shards), areAway(f.Missing))
@@ -96,7 +97,7 @@ func areAway(ids []int32) string {
 	return "nodes " + nodesText(ids) + " are"
 }
 
-// absorb has a finding tell whom another one hurts, which has the same cause.
+// absorb adds to f the reporters, impact and start time of another finding with the same cause.
 func absorb(f, other *adminapi.Finding) {
 	f.Nodes = union(f.Nodes, other.Nodes, cmp.Compare[int32])
 	if f.Shards = union(shardsOf(f), shardsOf(other), cmp.Compare[uint64]); len(f.Shards) == 1 && f.Shards[0] == f.Shard {
@@ -125,7 +126,7 @@ func shardsOf(f *adminapi.Finding) []uint64 {
 	return f.Shards
 }
 
-// union returns what is in either, in order.
+// union returns the sorted elements of a and b without duplicates.
 func union[T comparable](a, b []T, order func(a, b T) int) []T {
 	out := slices.Concat(a, b)
 	slices.SortFunc(out, order)

@@ -13,16 +13,15 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// symptom is a finding once it has been seen for as long as lasts says.
+// symptom becomes a finding once it has persisted for the duration in lasts.
 type symptom struct {
 	adminapi.Finding
 	lasts time.Duration
-	// state sets a symptom apart from an earlier one of the same subject: with
-	// another state it is a new one.
+	// state distinguishes symptoms with the same subject. A change of state restarts the duration.
 	state string
 }
 
-// judge returns what looks wrong at this moment.
+// judge returns the current symptoms.
 func judge(f *Facts) []symptom {
 	var out []symptom
 	for _, p := range f.Unreached {
@@ -43,7 +42,8 @@ func judge(f *Facts) []symptom {
 	return append(out, slices.Concat(judgeSettings(f), judgeRequests(f), judgeCredits(f), judgeDisk(f), judgeClock(f), judgeCompaction(f), judgeCertificates(f), judgeSecurity(f), judgeRacks(f.Racks))...)
 }
 
-// judgeLink names a node alone if it may be down. Who asks all nodes finds that out.
+// judgeLink reports an unreachable peer. The subject is the link if a third node reaches both ends,
+// and otherwise the peer, which may be down: [Merge] then folds the finding into its silence.
 func judgeLink(self int32, p Peer) symptom {
 	s := symptom{lasts: linkFor, Finding: adminapi.Finding{
 		Kind: adminapi.KindCutLink, Subject: fmt.Sprintf("node %d", p.ID),
@@ -87,8 +87,8 @@ func judgeActor(now time.Time, a *Actor) symptom {
 	return s
 }
 
-// place says in words what the actor with the subject's name does, and notes whom it
-// does it for.
+// place sets the shard or partition that the subject's actor serves, and returns a description of
+// its role.
 func (s *symptom) place() string {
 	class, rest, _ := strings.Cut(s.Subject, "/")
 	switch class {
@@ -149,8 +149,8 @@ func judgeShard(f *Facts, sh *Shard) (out []symptom) {
 	return out
 }
 
-// replicas says which of a shard's voters are missing or do not follow, if this node
-// leads it. Away are those that do not answer, if that is all there is.
+// replicas describes the voters that are missing or out of sync, if this node leads the shard. away
+// lists the unresponsive voters, if they are the only problem.
 func replicas(sh *Shard) (problem, advice string, away []int32) {
 	voters, told, behind := 0, false, false
 	var missing []string
@@ -229,7 +229,7 @@ func judgeRequests(f *Facts) (out []symptom) {
 		waited := f.Now.Sub(r.Since)
 		switch r.API {
 		case protocol.JoinGroup, protocol.SyncGroup:
-			continue // they wait for others, and the group is judged as a whole
+			continue // these wait for other members; judgeGroup covers them
 		case protocol.Fetch:
 			if waited < FetchAfter {
 				continue

@@ -15,12 +15,13 @@ type Racks struct {
 	Risks []placement.RackRisk
 }
 
-// RacksOf returns the facts about racks that the metadata hold.
+// RacksOf returns the rack facts of a metadata image.
 func RacksOf(image *metafsm.Image) Racks {
 	return Racks{Count: placement.Racks(image), Risks: placement.RackRisks(image)}
 }
 
-// judgeRacks reports the shards that would lose their quorum with one rack, a finding for each rack.
+// judgeRacks reports the shards that would lose their quorum if one rack failed, with one finding
+// per rack.
 func judgeRacks(r Racks) (out []symptom) {
 	for _, risk := range r.Risks {
 		f := adminapi.Finding{

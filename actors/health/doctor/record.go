@@ -8,16 +8,16 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// Record remembers since when a node's symptoms are seen. The zero value is that of
-// a healthy node.
+// Record tracks since when each of a node's symptoms has been present. The zero value is ready to
+// use.
 type Record struct {
 	since map[symptomID]time.Time
 }
 
 type symptomID struct{ kind, subject, state string }
 
-// Examine returns what is wrong, causes first: symptoms that have lasted long
-// enough. It is to be called about every second.
+// Examine returns a finding for each symptom that has lasted long enough, causes first. Call it
+// about once per second.
 func (r *Record) Examine(f *Facts) []adminapi.Finding {
 	seen := make(map[symptomID]time.Time)
 	found := []adminapi.Finding{}
@@ -42,15 +42,15 @@ func (r *Record) Examine(f *Facts) []adminapi.Finding {
 	return found
 }
 
-// order has causes before what they lead to.
+// order lists the kinds of findings, causes before their effects.
 var order = []string{
 	adminapi.KindSilentNode, adminapi.KindMisconfigured, adminapi.KindCutLink, adminapi.KindFullDisk, adminapi.KindSlowDisk, adminapi.KindStuckActor, adminapi.KindDamaged, adminapi.KindWrongClock, adminapi.KindLeaderless,
 	adminapi.KindLostAppend, adminapi.KindLostRequest, adminapi.KindCreditLeak, adminapi.KindUnderReplicated, adminapi.KindRackQuorum, adminapi.KindHotMailbox, adminapi.KindHangingTxn, adminapi.KindStuckCompaction, adminapi.KindStalledGroup, adminapi.KindCertificate,
 	adminapi.KindInsecure,
 }
 
-// Kinds returns the kinds of findings that a node itself can have, causes first.
-func Kinds() []string { return order[1:] } // a silent node is found by others
+// Kinds returns the kinds of findings that a node can report itself, causes first.
+func Kinds() []string { return order[1:] } // a silent node is reported by others
 
 func sortFindings(f []adminapi.Finding) {
 	slices.SortStableFunc(f, func(a, b adminapi.Finding) int {
@@ -64,8 +64,8 @@ func sortFindings(f []adminapi.Finding) {
 // clusterWide are the kinds of findings that several nodes report about the same subject.
 var clusterWide = []string{adminapi.KindMisconfigured, adminapi.KindLeaderless, adminapi.KindCutLink, adminapi.KindRackQuorum, adminapi.KindInsecure}
 
-// Merge returns the findings of several nodes, causes first. What several nodes find of a
-// shard without a leader or of a link is told once, and so is a node that is away.
+// Merge combines the findings of several nodes, causes first. A problem that several nodes report,
+// such as a leaderless shard, a cut link or an unreachable node, becomes one finding.
 func Merge(all []*adminapi.Diagnosis) []adminapi.Finding {
 	out := []adminapi.Finding{}
 	for _, d := range all {

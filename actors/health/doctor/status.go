@@ -11,7 +11,8 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// Problems says what is wrong with a cluster now, the worst first. Findings tell of what lasts.
+// Problems describes the cluster's current problems, the most severe first. Unlike findings, they
+// are reported however briefly they have lasted.
 func Problems(c *adminapi.Cluster, image *metafsm.Image) []string {
 	var none, bad, away, few, behind []string
 	unreached, there := make(map[int32]bool), make(map[int32]bool)
@@ -56,7 +57,8 @@ func Problems(c *adminapi.Cluster, image *metafsm.Image) []string {
 	return append(out, wanting(image)...)
 }
 
-// wanting says which nodes have fewer replicas than others, as one has that just joined.
+// wanting describes the nodes that have fewer replicas than others, such as one that has just
+// joined.
 func wanting(image *metafsm.Image) (out []string) {
 	named := make(map[int32]bool)
 	for _, r := range placement.EvenReplicas(image) {
@@ -75,8 +77,8 @@ func changes(n int) string {
 	return fmt.Sprintf("%d changes", n)
 }
 
-// Leaderless says how many voters are there of a shard without a leader. lost tells that
-// they are no majority.
+// Leaderless describes a shard without a leader. lost reports whether its available voters are too
+// few for a quorum.
 func Leaderless(s *adminapi.Shard, isThere func(node int32) bool) (sentence string, lost bool) {
 	voters, live := 0, 0
 	for _, r := range s.Replicas {
@@ -95,7 +97,7 @@ func Leaderless(s *adminapi.Shard, isThere func(node int32) bool) (sentence stri
 	return sentence, lost
 }
 
-// Offline says which replicas of a shard cannot serve what they should.
+// Offline describes a shard's corrupt and diverged replicas.
 func Offline(s *adminapi.Shard) (out []string) {
 	whole := 0
 	for _, r := range s.Replicas {
@@ -122,7 +124,7 @@ func Offline(s *adminapi.Shard) (out []string) {
 	return out
 }
 
-// Partitions says how many there are.
+// Partitions returns "1 partition" or "n partitions".
 func Partitions(n int) string {
 	if n == 1 {
 		return "1 partition"
@@ -130,8 +132,8 @@ func Partitions(n int) string {
 	return fmt.Sprintf("%d partitions", n)
 }
 
-// members says which of a shard's members are missing, behind, coming or going.
-// What is unreached is said of the node.
+// members describes a shard's replicas that are missing, lagging, joining or leaving. It skips
+// those on unreachable nodes, which are reported once per node.
 func members(s *adminapi.Shard, image *metafsm.Image, unreached map[int32]bool) (few, behind []string) {
 	voters := 0
 	for _, r := range s.Replicas {
@@ -158,7 +160,7 @@ func members(s *adminapi.Shard, image *metafsm.Image, unreached map[int32]bool) 
 	return few, behind
 }
 
-// isBehind tells if a replica that is not in sync gets what it lacks; else it does not answer.
+// isBehind reports whether an out-of-sync replica is lagging. Otherwise it is unresponsive.
 func isBehind(r *adminapi.Replica) bool {
 	return r.LagEntries != nil && *r.LagEntries > raft.LevelWithin
 }

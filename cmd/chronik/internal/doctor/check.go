@@ -19,12 +19,12 @@ import (
 	"chronik/protocol/text"
 )
 
-// checkWait bounds how long one node is waited for: one that hangs is a finding.
+// checkWait is the timeout for one node. A node that exceeds it is reported as a finding.
 const checkWait = 5 * time.Second
 
-// Checkup is what doctor check found.
+// Checkup is the result of "doctor check".
 type Checkup struct {
-	Nodes    []int32            `json:"nodes"` // that told how they are
+	Nodes    []int32            `json:"nodes"` // the nodes that responded
 	Findings []adminapi.Finding `json:"findings"`
 }
 
@@ -70,7 +70,7 @@ an actor that is stuck. With --watch it prints one object per second.`,
 	return cmd
 }
 
-// verdict is the error that the program ends with if something is wrong.
+// verdict returns the command's error if there are findings.
 func (c *Checkup) verdict() error {
 	if n := len(c.Findings); n > 0 {
 		return fmt.Errorf("%s found", cli.Count(n, "problem"))
@@ -78,8 +78,8 @@ func (c *Checkup) verdict() error {
 	return nil
 }
 
-// watchCheckups shows what is found each second. Without a terminal a page is shown
-// only if it says something new.
+// watchCheckups repeats the check every second. If the output is not a terminal, it prints only
+// results that have changed.
 func (f *doctorFlags) watchCheckups(cmd *cobra.Command) error {
 	var wrong error
 	shown := ""
@@ -117,7 +117,7 @@ func (f *doctorFlags) watchCheckups(cmd *cobra.Command) error {
 	return err
 }
 
-// answer is what came of asking one address.
+// answer is the result of querying one address.
 type answer struct {
 	addr string
 	peer *adminapi.Peer // nil if the address was given by the user
@@ -125,8 +125,8 @@ type answer struct {
 	err  error
 }
 
-// check asks the given nodes, and then those that they know and that have not
-// answered.
+// check queries the addresses in --admin, and then those of their peers that have not responded
+// yet.
 func (f *doctorFlags) check(ctx context.Context) (*Checkup, error) {
 	addrs, err := f.Addresses()
 	if err != nil {
@@ -136,7 +136,7 @@ func (f *doctorFlags) check(ctx context.Context) (*Checkup, error) {
 	for _, addr := range addrs {
 		given = append(given, answer{addr: addr})
 	}
-	if _, err := f.Access.Client(); err != nil { // before several use it
+	if _, err := f.Access.Client(); err != nil { // create it before concurrent use
 		return nil, err
 	}
 	f.askAll(ctx, given)
@@ -200,7 +200,7 @@ func (a *answer) ask(ctx context.Context, f *doctorFlags) {
 	}
 }
 
-// silence is the finding that a node does not tell how it is.
+// silence returns the finding for a node that did not report its health.
 func (a *answer) silence() adminapi.Finding {
 	if a.peer != nil {
 		return doctor.Silence(a.peer.ID, cmp.Or(a.peer.Label, a.peer.Name), cli.ErrorLine(a.err))

@@ -33,7 +33,7 @@ func Command() *cobra.Command {
 	return cmd
 }
 
-// readingStored is what commands do for long that open the log of a stopped node.
+// readingStored is the progress message while a command opens a stopped node's write-ahead log.
 const readingStored = "reading the node's log"
 
 func newDoctorInspect() *cobra.Command {
@@ -166,7 +166,7 @@ last_term, last_index, topics, loss) and skipped (why others are not recovered h
 	return cmd
 }
 
-// readSurvey inspects a data directory, or reads what inspect printed.
+// readSurvey inspects a data directory, or reads a file with the JSON output of "doctor inspect".
 func readSurvey(path string) (*broker.Survey, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -187,7 +187,7 @@ func readSurvey(path string) (*broker.Survey, error) {
 	return s, nil
 }
 
-// doctorError gives damaged data the exit code that a node's start has for it.
+// doctorError gives corruption the same exit code as "chronik start" does.
 func doctorError(err error) error {
 	if _, damaged := errors.AsType[*wal.CorruptionError](err); damaged {
 		return cli.StorageFailure(err)

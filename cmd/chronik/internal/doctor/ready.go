@@ -16,7 +16,7 @@ import (
 	"chronik/protocol/text"
 )
 
-// readyPause is the time between two questions with --wait.
+// readyPause is the polling interval of --wait.
 const readyPause = 200 * time.Millisecond
 
 func newDoctorReady() *cobra.Command {
@@ -63,14 +63,15 @@ uses plain HTTP unless --tls, --tls-ca or --tls-cert is given.`,
 	return cmd
 }
 
-// readiness is a node's answer at /ready.
+// readiness is the response of /ready.
 type readiness struct {
 	Ready    bool     `json:"ready"`
 	Reasons  []string `json:"reasons,omitempty"`
 	Degraded []string `json:"degraded,omitempty"`
 }
 
-// askReady returns an error if the node is not ready, with its answer if it gave one.
+// askReady queries /ready. If the node is not ready, it returns an error along with the response,
+// if any.
 func (f *doctorFlags) askReady(ctx context.Context, addr string) (*readiness, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/ready", nil)
 	if err != nil {

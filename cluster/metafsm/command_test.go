@@ -181,6 +181,7 @@ func TestApplyRefusesGarbageAndOldIndexes(t *testing.T) {
 	require.Equal(t, before.Version()+5, r.m.Image().Version())
 	res = r.m.Apply(before.Version()+6, raw(t, []any{1, 2, 1, nil}))
 	require.Equal(t, kerr.UnsupportedVersion.Code, res.Code)
+	require.Equal(t, "the change requires feature level 2, but the cluster is at level 1: run 'chronik cluster features upgrade'", res.Message)
 	require.Error(t, r.m.Apply(before.Version()+6, nil).Err)
 }
 

@@ -66,7 +66,9 @@ func (m *Machine) Apply(index uint64, cmd []byte) Result {
 func decodeFor(i *Image, cmd []byte) (Command, Result) {
 	c, err := Decode(cmd, max(i.level, 1))
 	if le, ok := errors.AsType[*LevelError](err); ok {
-		return nil, refuse(kerr.UnsupportedVersion, "%s", le.Error())
+		// The limit here is the cluster's level, not the binary's.
+		return nil, refuse(kerr.UnsupportedVersion,
+			"the change requires feature level %d, but the cluster is at level %d: run 'chronik cluster features upgrade'", le.Needs, le.Has)
 	}
 	if err != nil {
 		// The cause is not part of the replicated result: its text comes from a library and may

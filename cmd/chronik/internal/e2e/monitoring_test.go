@@ -130,10 +130,15 @@ func scrape(t *testing.T, b *broker.Broker) (out []labels) {
 	resp, err := http.DefaultClient.Do(req)
 	require.NoError(t, err)
 	defer resp.Body.Close()
+	reference, err := os.ReadFile("../../../../docs/reference/metrics.md")
+	require.NoError(t, err)
 	parser := expfmt.NewTextParser(model.LegacyValidation)
 	families, err := parser.TextToMetricFamilies(resp.Body)
 	require.NoError(t, err)
 	for name, f := range families {
+		if strings.HasPrefix(name, "chronik_") {
+			requireInReference(t, string(reference), f)
+		}
 		for _, m := range f.Metric {
 			add := func(suffix string, more ...string) {
 				l := labels{nameLabel: name + suffix, "instance": b.Addrs().Admin, "job": "chronik"}
@@ -155,6 +160,20 @@ func scrape(t *testing.T, b *broker.Broker) (out []labels) {
 		}
 	}
 	return out
+}
+
+// requireInReference checks the generated reference, which is read from the source, against a metric
+// that a node really serves.
+func requireInReference(t *testing.T, reference string, f *dto.MetricFamily) {
+	t.Helper()
+	row := regexp.MustCompile("(?m)^\\| `" + f.GetName() + "` \\| (\\w+) \\| (.*?) \\|").FindStringSubmatch(reference)
+	require.NotNil(t, row, "the reference lacks %s", f.GetName())
+	require.Equal(t, strings.ToLower(f.GetType().String()), row[1], f.GetName())
+	var served []string
+	for _, l := range f.Metric[0].Label {
+		served = append(served, l.GetName())
+	}
+	require.ElementsMatch(t, served, regexp.MustCompile(`\w+`).FindAllString(row[2], -1), f.GetName())
 }
 
 // expression is a query in one of the files.

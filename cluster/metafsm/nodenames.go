@@ -14,10 +14,9 @@ func (i *Image) NodeNames(ids ...int32) string {
 	names := make([]string, len(ids))
 	for n, id := range ids {
 		names[n] = fmt.Sprint(id)
-		if b := i.Broker(id); b != nil && b.Label != "" {
-			names[n] += " (" + b.Label + ")"
+		if b := i.Broker(id); b != nil {
+			names[n] = b.Display()
 		}
-
 	}
 	return strings.Join(names, ", ")
 }

@@ -36,26 +36,26 @@ func judgeCertificates(f *Facts) (out []symptom) {
 				Advice: advice + "; the node reloads its files without a restart",
 			}})
 		}
-		replace := "put a new certificate, its intermediates and its key into the files of " + c.Flags
+		replace := "write a new certificate chain and key to the files named by " + c.Flags
 		if when := expiring(f.Now, c.Expires); when != "" {
-			add("certificate", fmt.Sprintf("the certificate for %s %s; from then on they cannot connect", c.To, when), replace)
+			add("certificate", fmt.Sprintf("the certificate for %s %s; they cannot connect with an expired certificate", c.To, when), replace)
 		}
 		if c.Flaw != "" {
 			add("validity of the certificate", fmt.Sprintf("the certificate for %s %s", c.To, c.Flaw), replace)
 		}
 		if c.Problem != "" {
-			add("TLS files", fmt.Sprintf("a new TLS file for %s is not in force: %s", c.To, c.Problem), "correct the file")
+			add("TLS files", fmt.Sprintf("a changed TLS file for %s was not loaded: %s", c.To, c.Problem), "correct the file")
 		}
 		if when := expiring(f.Now, c.Intermediate.At); when != "" {
-			add("intermediate", fmt.Sprintf("the intermediate %q of the certificate for %s %s; from then on they cannot connect", c.Intermediate.Subject, c.To, when), replace)
+			add("intermediate", fmt.Sprintf("the intermediate CA %q of the certificate for %s %s; they cannot connect with an expired chain", c.Intermediate.Subject, c.To, when), replace)
 		}
 		if when := expiring(f.Now, c.CA.At); when != "" {
-			add("CA", fmt.Sprintf("the CA %q for %s %s; from then on its certificates are rejected", c.CA.Subject, c.To, when),
-				"renew or remove it in the file of "+c.CA.Flag+", or run 'chronik secure rotate' if it is the CA of a bundle")
+			add("CA", fmt.Sprintf("the CA %q for %s %s; certificates from an expired CA are rejected", c.CA.Subject, c.To, when),
+				"renew or remove it in the file named by "+c.CA.Flag+", or run 'chronik secure rotate' if it is the CA of a bundle")
 		}
 		if at := c.CRL.At; !at.IsZero() && !at.After(f.Now) {
-			add("CRL", fmt.Sprintf("the CRL of %q for %s %s; it stays in force, but later revocations are unknown", c.CRL.Subject, c.To, expiring(f.Now, at)),
-				"put a current CRL into the file of "+c.CRL.Flag)
+			add("CRL", fmt.Sprintf("the CRL of %q for %s %s; it is still enforced, but later revocations are unknown", c.CRL.Subject, c.To, expiring(f.Now, at)),
+				"write a current CRL to the file named by "+c.CRL.Flag)
 		}
 	}
 	return out
@@ -67,7 +67,7 @@ func expiring(now, at time.Time) string {
 	case at.IsZero() || left >= ExpiryWarning:
 		return ""
 	case left <= 0:
-		return "has expired at " + at.UTC().Format(time.DateTime) + " UTC"
+		return "expired at " + at.UTC().Format(time.DateTime) + " UTC"
 	}
 	return "expires at " + at.UTC().Format(time.DateTime) + " UTC"
 }

@@ -24,8 +24,8 @@ func judgeClock(f *Facts) []symptom {
 	}
 	return []symptom{{Finding: adminapi.Finding{
 		Kind: adminapi.KindWrongClock, Subject: "clock", Since: f.Clock.Since,
-		Problem: fmt.Sprintf("the machine's clock is %v %s: the node goes by the time that has really passed, and nothing expires by that clock", by, where),
-		Advice: "put the clock right, and have it follow a time server; if it is right, wait: it counts once the clocks of most nodes show the same, " +
-			"or, with a single node, when it has stood for a day",
+		Problem: fmt.Sprintf("the system clock is %v %s; the node ignores the jump, so nothing expires because of it", by, where),
+		Advice: "correct the clock and synchronize it with NTP; if it is correct, wait: the node accepts it once the clocks of most nodes agree, " +
+			"or after one day in a single-node cluster",
 	}}}
 }

@@ -12,11 +12,11 @@ import (
 func judgeCompaction(f *Facts) (out []symptom) {
 	for _, s := range f.Compaction {
 		name := fmt.Sprintf("%s/%d", s.Topic, s.Partition)
-		problem := fmt.Sprintf("compaction of partition %s does not get past offset %d: %v", name, s.Offset, s.Reason)
-		advice := "check the node's disk and its log; the cleaner retries by itself"
+		problem := fmt.Sprintf("compaction of partition %s is stuck at offset %d: %v", name, s.Offset, s.Reason)
+		advice := "check the node's disk and its log; compaction is retried automatically"
 		switch {
 		case errors.Is(s.Reason, partlog.ErrOpenTransaction):
-			advice = "find the transaction with 'chronik txn list --open-for 15m' and end it with 'chronik txn abort'"
+			advice = "find the transaction with 'chronik txn list --open-for 15m' and abort it with 'chronik txn abort'"
 		case errors.Is(s.Reason, partlog.ErrFutureTimestamp):
 			advice = "correct the producer's clock, and set the topic's min.compaction.lag.ms to 0 until compaction has passed that offset"
 		case s.Offset < 0:

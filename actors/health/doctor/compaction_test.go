@@ -20,7 +20,7 @@ func TestStuckCompactionIsFound(t *testing.T) {
 	}})
 	require.Len(t, found, 2)
 	require.Equal(t, adminapi.KindStuckCompaction, found[0].Kind)
-	require.Equal(t, "compaction of partition users/2 does not get past offset 70: a transaction is still open", found[0].Problem)
+	require.Equal(t, "compaction of partition users/2 is stuck at offset 70: a transaction is still open", found[0].Problem)
 	require.Contains(t, found[0].Advice, "chronik txn abort")
 	require.Equal(t, "compaction of partition users/3 keeps failing: no space left on device", found[1].Problem)
 }

@@ -66,41 +66,41 @@ func TestSymptomsAreToldInTime(t *testing.T) {
 		after time.Duration
 		says  string
 	}{
-		"stuck in a turn":     {actor("commit/5.2", runtime.InTurn, 2*time.Second), adminapi.KindStuckActor, 0, "commits the appends of shard 5, has not ended its turn"},
+		"stuck in a turn":     {actor("commit/5.2", runtime.InTurn, 2*time.Second), adminapi.KindStuckActor, 0, "commits the appends of shard 5, is blocked while processing a message"},
 		"held by a fault":     {actor("partition/my.orders/2@9.1", runtime.Injected, time.Minute), adminapi.KindStuckActor, 0, "stalled by an injected fault"},
 		"waits for restart":   {actor("metadata", runtime.Failed, time.Minute), adminapi.KindStuckActor, 0, "actor metadata has failed"},
-		"no worker":           {actor("link/a/b", runtime.NoWorker, time.Minute), adminapi.KindStuckActor, 0, "gets no processor"},
-		"hot":                 {actor("coordinator/3", runtime.InTurn, 1500*time.Millisecond), adminapi.KindHotMailbox, 5 * time.Second, "more than it can handle"},
+		"no worker":           {actor("link/a/b", runtime.NoWorker, time.Minute), adminapi.KindStuckActor, 0, "gets no CPU time"},
+		"hot":                 {actor("coordinator/3", runtime.InTurn, 1500*time.Millisecond), adminapi.KindHotMailbox, 5 * time.Second, "is overloaded"},
 		"healthy shard":       {led(shard(), same), "", 0, ""},
 		"not the leader":      {led(unknown, same), "", 0, ""},
-		"replica away":        {led(shard(3), same), adminapi.KindUnderReplicated, 10 * time.Second, "2 of 3 replicas in sync: node 3 does not answer"},
-		"replica behind":      {led(shard(2), func(sh *Shard) { *sh.Replicas[1].LagEntries = 1 << 30 }), adminapi.KindUnderReplicated, 10 * time.Second, "node 2 is behind"},
-		"too few":             {led(few, same), adminapi.KindUnderReplicated, 10 * time.Second, "has 2 of the 3 replicas that it wants"},
+		"replica away":        {led(shard(3), same), adminapi.KindUnderReplicated, 10 * time.Second, "2 of 3 replicas in sync: node 3 does not respond"},
+		"replica behind":      {led(shard(2), func(sh *Shard) { *sh.Replicas[1].LagEntries = 1 << 30 }), adminapi.KindUnderReplicated, 10 * time.Second, "node 2 is lagging"},
+		"too few":             {led(few, same), adminapi.KindUnderReplicated, 10 * time.Second, "has only 2 of 3 replicas"},
 		"leaderless":          {led(unknown, func(sh *Shard) { sh.Leaderless = "shard 5 has no leader" }), adminapi.KindLeaderless, 5 * time.Second, "no leader"},
-		"node is away":        {Facts{Node: 2, Unreached: []Peer{{ID: 1, Name: "a"}}}, adminapi.KindCutLink, 3 * time.Second, "node 2 does not reach node 1 (a): that one is down, or the network"},
-		"cut link":            {Facts{Node: 2, Unreached: []Peer{{ID: 1, Name: "a", Via: 3}}}, adminapi.KindCutLink, 3 * time.Second, "the network between nodes 1 and 2 fails: they do not reach each other, and node 3 reaches both"},
+		"node is away":        {Facts{Node: 2, Unreached: []Peer{{ID: 1, Name: "a"}}}, adminapi.KindCutLink, 3 * time.Second, "node 2 cannot reach node 1 (a): that node is down, or the network"},
+		"cut link":            {Facts{Node: 2, Unreached: []Peer{{ID: 1, Name: "a", Via: 3}}}, adminapi.KindCutLink, 3 * time.Second, "the network between node 1 and node 2 has failed: they cannot reach each other, but node 3 reaches both"},
 		"damaged":             {led(shard(), func(sh *Shard) { sh.Faults = []string{"files are damaged"} }), adminapi.KindDamaged, 0, "files are damaged"},
-		"append waits":        {led(shard(), func(sh *Shard) { sh.Waited = 5 * time.Second }), adminapi.KindLostAppend, 0, "gets no outcome"},
+		"append waits":        {led(shard(), func(sh *Shard) { sh.Waited = 5 * time.Second }), adminapi.KindLostAppend, 0, "not being committed"},
 		"append on its way":   {led(shard(), func(sh *Shard) { sh.Waited = 4 * time.Second }), "", 0, ""},
-		"produce waits":       {Facts{Requests: []conn.Unanswered{request(protocol.Produce, 41*time.Second)}}, adminapi.KindLostRequest, 0, `client 10.0.0.1:7 ("app") waits for the answer to Produce`},
+		"produce waits":       {Facts{Requests: []conn.Unanswered{request(protocol.Produce, 41*time.Second)}}, adminapi.KindLostRequest, 0, `client 10.0.0.1:7 ("app") is still waiting for the response to its Produce request`},
 		"fetch waits":         {Facts{Requests: []conn.Unanswered{request(protocol.Fetch, time.Minute)}}, "", 0, ""},
 		"fetch is forgotten":  {Facts{Requests: []conn.Unanswered{request(protocol.Fetch, 11*time.Minute)}}, adminapi.KindLostRequest, 0, "Fetch"},
 		"join waits":          {Facts{Requests: []conn.Unanswered{request(protocol.JoinGroup, time.Hour)}}, "", 0, ""},
 		"credits in use":      {Facts{Credits: Credits{InUse: 10, Held: 10}}, "", 0, ""},
-		"credits leaked":      {Facts{Credits: Credits{InUse: 11, Held: 10}}, adminapi.KindCreditLeak, 30 * time.Second, "no request is in flight"},
+		"credits leaked":      {Facts{Credits: Credits{InUse: 11, Held: 10}}, adminapi.KindCreditLeak, 30 * time.Second, "no request in flight"},
 		"fast disk":           {Facts{Disk: Disk{Fsync: 99 * time.Millisecond, Writing: time.Second}}, "", 0, ""},
 		"slow disk":           {Facts{Disk: Disk{Fsync: 100 * time.Millisecond}}, adminapi.KindSlowDisk, 5 * time.Second, "fsync"},
-		"full disk":           {Facts{Disk: Disk{Full: true}}, adminapi.KindFullDisk, 0, "refuses all records"},
+		"full disk":           {Facts{Disk: Disk{Full: true}}, adminapi.KindFullDisk, 0, "rejects writes"},
 		"hanging disk":        {Facts{Disk: Disk{Writing: 2 * time.Second}}, adminapi.KindSlowDisk, 0, "fsync"},
 		"fresh certificate":   {Facts{Certificates: []Certificate{{Expires: noon.Add(31 * 24 * time.Hour)}}}, "", 0, ""},
 		"certificate ends":    {Facts{Certificates: []Certificate{{Expires: noon.Add(29 * 24 * time.Hour)}}}, adminapi.KindCertificate, 0, "expires at 2026-01-30 12:00:00"},
-		"certificate is over": {Facts{Certificates: []Certificate{{Expires: noon}}}, adminapi.KindCertificate, 0, "has expired"},
-		"certificate is bad":  {Facts{Certificates: []Certificate{{Expires: noon.Add(99 * 24 * time.Hour), Problem: "half a file"}}}, adminapi.KindCertificate, 0, "not in force: half a file"},
-		"transaction hangs":   {txn(Transaction{Producer: 7, Offset: 12}), adminapi.KindHangingTxn, time.Minute, "a transaction of producer 7 hangs in orders-3"},
-		"marker is not taken": {txn(Transaction{ID: "billing", Commit: true}), adminapi.KindHangingTxn, 0, "of billing was committed and cannot end in orders-3"},
+		"certificate is over": {Facts{Certificates: []Certificate{{Expires: noon}}}, adminapi.KindCertificate, 0, "expired at"},
+		"certificate is bad":  {Facts{Certificates: []Certificate{{Expires: noon.Add(99 * 24 * time.Hour), Problem: "half a file"}}}, adminapi.KindCertificate, 0, "was not loaded: half a file"},
+		"transaction hangs":   {txn(Transaction{Producer: 7, Offset: 12}), adminapi.KindHangingTxn, time.Minute, "a transaction of producer 7 is hanging in orders-3"},
+		"marker is not taken": {txn(Transaction{ID: "billing", Commit: true}), adminapi.KindHangingTxn, 0, "of billing was committed, but its marker cannot be written to orders-3"},
 		"stable group":        {group(groupfsm.Stable, nil), "", 0, ""},
-		"endless rebalance":   {group(groupfsm.PreparingRebalance, nil), adminapi.KindStalledGroup, time.Minute, "does not come to an end"},
-		"group stays":         {group(groupfsm.Stable, behind), adminapi.KindStalledGroup, 5 * time.Minute, "orders-2: it stays at offset 7"},
+		"endless rebalance":   {group(groupfsm.PreparingRebalance, nil), adminapi.KindStalledGroup, time.Minute, "is stuck rebalancing"},
+		"group stays":         {group(groupfsm.Stable, behind), adminapi.KindStalledGroup, 5 * time.Minute, "orders-2: its committed offset stays at 7"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var r Record
@@ -245,6 +245,6 @@ func TestOneCauseIsOneFinding(t *testing.T) {
 	}
 	found = look(Facts{Node: 1, Unreached: []Peer{{ID: 2, Name: "b"}, {ID: 3, Name: "c"}}, Shards: lost})
 	require.Len(t, found, 3)
-	require.Equal(t, "8 shards have no leader: nodes 2, 3 are away, and with that the majority of their voters", found[2].Problem)
+	require.Equal(t, "8 shards have no leader: they have no quorum without nodes 2, 3", found[2].Problem)
 	require.Len(t, found[2].Shards, 8)
 }

@@ -18,6 +18,7 @@ import (
 type Facts struct {
 	Now      time.Time
 	Node     int32             // broker id
+	Names    Names             // configured names
 	Actors   []Actor           // backlogged for longer than [HotAfter]
 	Requests []conn.Unanswered // without a response for longer than [AnswerAfter]
 	Credits  Credits

@@ -14,7 +14,7 @@ import (
 
 // fold merges the effects of an unreachable node into the finding about that node. It also combines
 // the shards that are leaderless because of the same unreachable nodes into one finding.
-func fold(all []adminapi.Finding) []adminapi.Finding {
+func fold(all []adminapi.Finding, names Names) []adminapi.Finding {
 	out := make([]adminapi.Finding, 0, len(all))
 	about := make(map[string]int) // index in out of the finding about a node, by subject
 	for _, kind := range []string{adminapi.KindSilentNode, adminapi.KindCutLink} {
@@ -51,7 +51,7 @@ func fold(all []adminapi.Finding) []adminapi.Finding {
 		case adminapi.KindLeaderless:
 			if at := slices.IndexFunc(out, func(o adminapi.Finding) bool { return sameLoss(&o, f) }); at >= 0 {
 				absorb(&out[at], f)
-				nameShards(&out[at])
+				nameShards(&out[at], names)
 				continue
 			}
 		}
@@ -64,13 +64,13 @@ func fold(all []adminapi.Finding) []adminapi.Finding {
 func Silence(id int32, name, why string) adminapi.Finding {
 	return adminapi.Finding{
 		Kind: adminapi.KindSilentNode, Subject: nodeSubject(id), Nodes: []int32{}, Topics: []adminapi.TopicPartitions{}, Groups: []string{},
-		Problem: fmt.Sprintf("node %d (%s) does not tell how it is: %s", id, name, why),
+		Problem: Names{id: name}.Nodes(id) + " does not report its health: " + why,
 		Advice:  SilenceAdvice,
 	}
 }
 
 // SilenceAdvice is the remedy for a node that does not respond.
-const SilenceAdvice = "see if it runs, and what its log says; one that is gone for good is taken out by 'chronik cluster remove'"
+const SilenceAdvice = "check that the node is running, and read its log; if it is permanently lost, run 'chronik cluster remove'"
 
 func nodeSubject(id int32) string { return fmt.Sprintf("node %d", id) }
 
@@ -81,20 +81,13 @@ func sameLoss(a, b *adminapi.Finding) bool {
 
 // nameShards rewrites a finding about one leaderless shard to cover all shards that it has
 // absorbed.
-func nameShards(f *adminapi.Finding) {
+func nameShards(f *adminapi.Finding, names Names) {
 	f.Shard, f.Subject = 0, "shards without "+nodesText(f.Missing)
-	f.Problem = fmt.Sprintf("%d shards have no leader: %s away, and with that the majority of their voters", len(f.Shards), areAway(f.Missing))
+	f.Problem = fmt.Sprintf("%d shards have no leader: they have no quorum without %s", len(f.Shards), names.Nodes(f.Missing...))
 }
 
 func nodesText(ids []int32) string {
 	return strings.Trim(strings.ReplaceAll(fmt.Sprint(ids), " ", ", "), "[]")
-}
-
-func areAway(ids []int32) string {
-	if len(ids) == 1 {
-		return "node " + nodesText(ids) + " is"
-	}
-	return "nodes " + nodesText(ids) + " are"
 }
 
 // absorb adds to f the reporters, impact and start time of another finding with the same cause.

@@ -25,7 +25,7 @@ type symptom struct {
 func judge(f *Facts) []symptom {
 	var out []symptom
 	for _, p := range f.Unreached {
-		out = append(out, judgeLink(f.Node, p))
+		out = append(out, judgeLink(f, p))
 	}
 	for i := range f.Actors {
 		out = append(out, judgeActor(f.Now, &f.Actors[i]))
@@ -44,17 +44,18 @@ func judge(f *Facts) []symptom {
 
 // judgeLink reports an unreachable peer. The subject is the link if a third node reaches both ends,
 // and otherwise the peer, which may be down: [Merge] then folds the finding into its silence.
-func judgeLink(self int32, p Peer) symptom {
+func judgeLink(f *Facts, p Peer) symptom {
 	s := symptom{lasts: linkFor, Finding: adminapi.Finding{
 		Kind: adminapi.KindCutLink, Subject: fmt.Sprintf("node %d", p.ID),
-		Problem: fmt.Sprintf("node %d does not reach node %d (%s): that one is down, or the network between them fails", self, p.ID, p.Name),
-		Advice:  "see if it runs, and if the raft addresses of both can be reached from the other's machine",
+		Problem: fmt.Sprintf("%s cannot reach %s: that node is down, or the network between them has failed", f.Names.Nodes(f.Node), Names{p.ID: p.Name}.Nodes(p.ID)),
+		Advice:  "check that the node is running, and that each of the two can connect to the other's Raft address",
 	}}
 	if p.Via != 0 {
-		a, b := min(self, p.ID), max(self, p.ID)
+		a, b := min(f.Node, p.ID), max(f.Node, p.ID)
 		s.Subject = fmt.Sprintf("link %d-%d", a, b)
-		s.Problem = fmt.Sprintf("the network between nodes %d and %d fails: they do not reach each other, and node %d reaches both", a, b, p.Via)
-		s.Advice = "see if the raft addresses of both can be reached from the other's machine: look at firewalls, routes and cables"
+		s.Problem = fmt.Sprintf("the network between %s and %s has failed: they cannot reach each other, but %s reaches both",
+			f.Names.Nodes(a), f.Names.Nodes(b), f.Names.Nodes(p.Via))
+		s.Advice = "make sure that each node can connect to the other's Raft address: check firewalls, routes and cables"
 	}
 	return s
 }
@@ -64,24 +65,24 @@ func judgeActor(now time.Time, a *Actor) symptom {
 	duty := s.place()
 	if a.Waited < StuckAfter {
 		s.Kind, s.lasts, s.Since = adminapi.KindHotMailbox, hotFor, time.Time{}
-		s.Problem = fmt.Sprintf("actor %s%s gets more than it can handle: messages wait for longer than %v", a.Name, duty, HotAfter)
-		s.Advice = "look at the load of the node's processors and at who sends so much; move partitions or leaders to other nodes ('chronik cluster rebalance')"
+		s.Problem = fmt.Sprintf("actor %s%s is overloaded: its messages wait longer than %v", a.Name, duty, HotAfter)
+		s.Advice = "check the node's CPU usage and its busiest clients; move partitions or leaders to other nodes with 'chronik cluster rebalance'"
 		return s
 	}
 	why := ""
 	switch a.Cause {
 	case runtime.InTurn:
-		why = "has not ended its turn"
-		s.Advice = "its stack says what it waits for; if it does not recover, restart the node, and report the stack"
+		why = "is blocked while processing a message"
+		s.Advice = "its stack trace shows what it waits for; if it does not recover, restart the node and report a bug with the stack trace"
 	case runtime.Injected:
 		why = "is stalled by an injected fault"
-		s.Advice = "'chronik chaos clear' ends the fault"
+		s.Advice = "run 'chronik chaos clear' to remove the fault"
 	case runtime.Failed:
-		why = "has failed and waits for its restart"
-		s.Advice = "the node's log says why it failed"
+		why = "has failed and is waiting to be restarted"
+		s.Advice = "see the node's log for the cause"
 	case runtime.NoWorker:
-		why = "is ready and gets no processor"
-		s.Advice = "look at the load of the machine; if it has none, restart the node, and report this"
+		why = "is runnable but gets no CPU time"
+		s.Advice = "check the machine's CPU usage; if it is idle, restart the node and report a bug"
 	}
 	s.Problem = fmt.Sprintf("actor %s%s %s", a.Name, duty, why)
 	return s
@@ -100,13 +101,13 @@ func (s *symptom) place() string {
 		name, _, _ := strings.Cut(rest, "@")
 		topic, index, _ := strings.Cut(name, "/")
 		s.Topics = topicOf(topic, index)
-		return ", which takes the appends of its partition,"
+		return ", which handles writes to its partition,"
 	case "coordinator":
 		index, _, _ := strings.Cut(rest, ".")
 		s.Topics = topicOf("__consumer_offsets", index)
 		return ", which coordinates consumer groups,"
 	case "link":
-		return ", which speaks to another node,"
+		return ", which communicates with another node,"
 	}
 	return ""
 }
@@ -127,9 +128,9 @@ func judgeShard(f *Facts, sh *Shard) (out []symptom) {
 		return &out[len(out)-1]
 	}
 	if sh.Leaderless != "" {
-		advice := "enough of its voters are there to elect one: look at the other findings, and at the network between those nodes"
+		advice := "enough voters are available for an election: check the other findings and the network between those nodes"
 		if sh.Lost {
-			advice = "start the nodes again that are away; " + f.WithoutThem
+			advice = "bring " + f.Names.Nodes(sh.Away...) + " back online; " + f.WithoutThem
 		}
 		s := add(adminapi.KindLeaderless, sh.Leaderless, advice, leaderlessFor)
 		if sh.Lost {
@@ -137,13 +138,13 @@ func judgeShard(f *Facts, sh *Shard) (out []symptom) {
 		}
 	}
 	for _, fault := range sh.Faults {
-		add(adminapi.KindDamaged, fault, "the nodes' logs name the files; 'chronik cluster status' shows when they are whole again", 0).state = fault
+		add(adminapi.KindDamaged, fault, "see the nodes' logs for the affected files; 'chronik cluster status' shows when the replica is intact again", 0).state = fault
 	}
 	if sh.Waited >= AppendAfter {
-		add(adminapi.KindLostAppend, fmt.Sprintf("what was appended to shard %d gets no outcome", sh.ID),
-			"look at the other findings, at the disk, and at the links to the shard's other replicas", 0).Since = f.Now.Add(-sh.Waited)
+		add(adminapi.KindLostAppend, fmt.Sprintf("appends to shard %d are not being committed", sh.ID),
+			"check the other findings, the disk, and the network to the shard's other replicas", 0).Since = f.Now.Add(-sh.Waited)
 	}
-	if problem, advice, away := replicas(sh); problem != "" {
+	if problem, advice, away := replicas(sh, f.Names); problem != "" {
 		add(adminapi.KindUnderReplicated, problem, advice, replicasFor).Missing = away
 	}
 	return out
@@ -151,8 +152,8 @@ func judgeShard(f *Facts, sh *Shard) (out []symptom) {
 
 // replicas describes the voters that are missing or out of sync, if this node leads the shard. away
 // lists the unresponsive voters, if they are the only problem.
-func replicas(sh *Shard) (problem, advice string, away []int32) {
-	voters, told, behind := 0, false, false
+func replicas(sh *Shard, names Names) (problem, advice string, away []int32) {
+	voters, known, behind := 0, false, false
 	var missing []string
 	for _, r := range sh.Replicas {
 		if r.Role != "voter" {
@@ -162,42 +163,42 @@ func replicas(sh *Shard) (problem, advice string, away []int32) {
 		if r.InSync == nil {
 			continue
 		}
-		told = true
+		known = true
 		switch {
 		case *r.InSync:
 		case !isBehind(&r):
-			missing, away = append(missing, fmt.Sprintf("node %d does not answer", r.Node)), append(away, r.Node)
+			missing, away = append(missing, names.Nodes(r.Node)+" does not respond"), append(away, r.Node)
 		default:
 			behind = true
-			missing = append(missing, fmt.Sprintf("node %d is behind", r.Node))
+			missing = append(missing, names.Nodes(r.Node)+" is lagging")
 		}
 	}
 	if behind || voters < sh.Factor {
 		away = nil
 	}
 	switch {
-	case !told || len(missing) == 0 && voters >= sh.Factor:
+	case !known || len(missing) == 0 && voters >= sh.Factor:
 		return "", "", nil
 	case len(missing) == 0:
-		return fmt.Sprintf("shard %d (%s) has %d of the %d replicas that it wants", sh.ID, sh.Kind, voters, sh.Factor),
-			"start a node that can take a replica, or wait until a new one is filled", nil
+		return fmt.Sprintf("shard %d (%s) has only %d of %d replicas", sh.ID, sh.Kind, voters, sh.Factor),
+			"start a node that can host a replica, or wait until the new replica has caught up", nil
 	}
 	return fmt.Sprintf("shard %d (%s) has %d of %d replicas in sync: %s", sh.ID, sh.Kind, voters-len(missing), max(voters, sh.Factor), strings.Join(missing, ", ")),
-		"start the node again, or look at its load and disk; if it is lost, 'chronik cluster remove' has others take its place", away
+		"start the node, or check its load and disk; if it is permanently lost, run 'chronik cluster remove' to replace its replicas", away
 }
 
 func judgeGroup(g *Group) (out []symptom) {
 	group := adminapi.Finding{Kind: adminapi.KindStalledGroup, Subject: g.Group, Groups: []string{g.Group}}
 	if g.State != groupfsm.Stable {
-		group.Problem = fmt.Sprintf("group %s rebalances and does not come to an end: its members get nothing", g.Group)
-		group.Advice = "look for members that do not come back to poll, or that come and go ('chronik group describe')"
+		group.Problem = fmt.Sprintf("group %s is stuck rebalancing: its members receive no records", g.Group)
+		group.Advice = "run 'chronik group describe' and look for members that have stopped polling, or that keep joining and leaving"
 		return []symptom{{Finding: group, lasts: rebalanceFor, state: "rebalancing"}}
 	}
 	for _, c := range g.Behind {
 		one := group
 		one.Subject = fmt.Sprintf("%s on %s-%d", g.Group, c.Topic, c.Partition)
-		one.Problem = fmt.Sprintf("group %s has members and does not get on in %s-%d: it stays at offset %d, and there is more", g.Group, c.Topic, c.Partition, c.Offset)
-		one.Advice = "look at the consumer: it may hang in one record, be paused, or not commit ('chronik group describe')"
+		one.Problem = fmt.Sprintf("group %s has members but makes no progress in %s-%d: its committed offset stays at %d although there are newer records", g.Group, c.Topic, c.Partition, c.Offset)
+		one.Advice = "find the consumer with 'chronik group describe'; it may be stuck on a record, be paused, or not commit offsets"
 		one.Topics = topicOf(c.Topic, strconv.Itoa(int(c.Partition)))
 		out = append(out, symptom{Finding: one, lasts: behindFor, state: strconv.FormatInt(c.Offset, 10)})
 	}
@@ -213,14 +214,14 @@ func judgeTransaction(t *Transaction) symptom {
 		if t.Commit {
 			outcome = "committed"
 		}
-		s.Problem = fmt.Sprintf("the transaction of %s was %s and cannot end in %s: consumers that read committed records wait there, and its producer cannot go on", t.ID, outcome, place)
-		s.Advice = "look at the other findings: the partition needs a leader that takes records ('chronik txn describe' names all partitions)"
+		s.Problem = fmt.Sprintf("the transaction of %s was %s, but its marker cannot be written to %s: its producer and read_committed consumers are blocked", t.ID, outcome, place)
+		s.Advice = "check the other findings: the partition needs a leader that accepts writes; 'chronik txn describe' lists all partitions of the transaction"
 		return s
 	}
 	s.lasts, s.Subject = hangingFor, fmt.Sprintf("producer %d in %s", t.Producer, place)
-	s.Problem = fmt.Sprintf("a transaction of producer %d hangs in %s: consumers that read committed records get nothing from offset %d on, and nobody will end it",
+	s.Problem = fmt.Sprintf("a transaction of producer %d is hanging in %s: read_committed consumers are blocked at offset %d, and no coordinator will end it",
 		t.Producer, place, t.Offset)
-	s.Advice = fmt.Sprintf("'chronik txn abort --topic %s --partition %d --producer %d' ends it", first.Topic, first.Partitions[0], t.Producer)
+	s.Advice = fmt.Sprintf("run 'chronik txn abort --topic %s --partition %d --producer %d'", first.Topic, first.Partitions[0], t.Producer)
 	return s
 }
 
@@ -241,8 +242,8 @@ func judgeRequests(f *Facts) (out []symptom) {
 		}
 		out = append(out, symptom{Finding: adminapi.Finding{
 			Kind: adminapi.KindLostRequest, Subject: r.Client.String(), Since: r.Since,
-			Problem: fmt.Sprintf("client %s (%q) waits for the answer to %v", r.Client, r.ClientID, r.API),
-			Advice:  "look at the other findings; if there are none, an answer was lost: restart the client, and report this",
+			Problem: fmt.Sprintf("client %s (%q) is still waiting for the response to its %v request", r.Client, r.ClientID, r.API),
+			Advice:  "check the other findings; if there are none, the response was lost: restart the client and report a bug",
 		}})
 	}
 	return out
@@ -255,8 +256,8 @@ func judgeCredits(f *Facts) []symptom {
 	}
 	return []symptom{{lasts: leakFor, Finding: adminapi.Finding{
 		Kind: adminapi.KindCreditLeak, Subject: "requests",
-		Problem: "credits for requests are held and no request is in flight that has them: clients will wait when they run out",
-		Advice:  "restart the node before that, and report this with its log",
+		Problem: "request memory is reserved, but no request in flight uses it: clients will be blocked when it runs out",
+		Advice:  "restart the node before then, and report a bug with its log",
 	}}}
 }
 
@@ -264,8 +265,8 @@ func judgeDisk(f *Facts) []symptom {
 	if f.Disk.Full {
 		return append(judgeSpeed(f), symptom{Finding: adminapi.Finding{
 			Kind: adminapi.KindFullDisk, Subject: "data directory",
-			Problem: "the node's disk is nearly full: it refuses all records for the partitions that it leads",
-			Advice:  "make room: delete or trim topics, or shorten their retention, or give the disk more space; writing goes on by itself then",
+			Problem: "the node's disk is nearly full: it rejects writes to the partitions that it leads",
+			Advice:  "delete or trim topics, shorten their retention, or enlarge the disk; writes then resume automatically",
 		}})
 	}
 	return judgeSpeed(f)
@@ -275,7 +276,7 @@ func judgeSpeed(f *Facts) []symptom {
 	s := symptom{lasts: slowFor, Finding: adminapi.Finding{
 		Kind: adminapi.KindSlowDisk, Subject: "write-ahead log",
 		Problem: fmt.Sprintf("the disk of the write-ahead log is slow: an fsync takes longer than %v", FsyncLimit),
-		Advice:  "look at who else uses the disk, and at its health; all appends to the node's shards wait for it",
+		Advice:  "check the disk's health and other processes that use it; every write to the node's shards waits for it",
 	}}
 	switch {
 	case f.Disk.Writing >= WriteLimit:

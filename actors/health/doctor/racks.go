@@ -27,7 +27,7 @@ func judgeRacks(r Racks) (out []symptom) {
 		f := adminapi.Finding{
 			Kind: adminapi.KindRackQuorum, Subject: "rack " + risk.Rack, Shards: risk.Shards,
 			Problem: fmt.Sprintf("%s would lose quorum if rack %s failed", shardsText(risk.Shards), risk.Rack),
-			Advice: "run 'chronik cluster rebalance'; if this remains, the other racks have too few usable nodes " +
+			Advice: "run 'chronik cluster rebalance'; if the finding remains, the other racks have too few usable nodes " +
 				"for the replication factor: start, undrain or add nodes there, and rebalance again",
 		}
 		switch {

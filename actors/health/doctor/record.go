@@ -37,7 +37,7 @@ func (r *Record) Examine(f *Facts) []adminapi.Finding {
 		found = append(found, s.Finding)
 	}
 	r.since = seen
-	found = fold(found)
+	found = fold(found, f.Names)
 	sortFindings(found)
 	return found
 }
@@ -80,7 +80,7 @@ func Merge(all []*adminapi.Diagnosis) []adminapi.Finding {
 			absorb(&out[i], &f)
 		}
 	}
-	out = fold(out)
+	out = fold(out, NamesIn(all))
 	sortFindings(out)
 	return out
 }

@@ -64,6 +64,7 @@ func ProtectionOf(on map[Safeguard]bool) Protection {
 
 // disagreements returns a finding for each safeguard that only some members have.
 func disagreements(members []Member) (out []adminapi.Finding) {
+	names := memberNames(members)
 	for s, name := range safeguardNames {
 		var with, without []int32
 		for _, m := range members {
@@ -78,17 +79,10 @@ func disagreements(members []Member) (out []adminapi.Finding) {
 		if len(with) > 0 && len(without) > 0 {
 			out = append(out, adminapi.Finding{
 				Kind: adminapi.KindInsecure, Subject: name,
-				Problem: fmt.Sprintf("the nodes disagree on %s: it is on at %s and off at %s", name, nodesNamed(with), nodesNamed(without)),
-				Advice:  "restart " + nodesNamed(without) + " with the security settings of the others: the weakest node decides what a client can do",
+				Problem: fmt.Sprintf("the nodes disagree on %s: it is enabled on %s and disabled on %s", name, names.Nodes(with...), names.Nodes(without...)),
+				Advice:  "restart " + names.Nodes(without...) + " with the security settings of the others: the cluster is only as secure as its least secure node",
 			})
 		}
 	}
 	return out
-}
-
-func nodesNamed(ids []int32) string {
-	if len(ids) == 1 {
-		return "node " + nodesText(ids)
-	}
-	return "nodes " + nodesText(ids)
 }

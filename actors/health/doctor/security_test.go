@@ -16,7 +16,7 @@ func TestNodesThatDisagreeOnSecurity(t *testing.T) {
 	require.Empty(t, disagreements([]Member{{ID: 1, Protection: secured}, {ID: 2}, {ID: 3, Protection: secured + "1"}}), "older and newer nodes")
 	found := disagreements([]Member{{ID: 1, Protection: secured}, {ID: 2, Protection: open}, {ID: 3, Protection: secured}})
 	require.Len(t, found, 1)
-	require.Equal(t, "the nodes disagree on authentication on all Kafka listeners: it is on at nodes 1, 3 and off at node 2", found[0].Problem)
+	require.Equal(t, "the nodes disagree on authentication on all Kafka listeners: it is enabled on nodes 1, 3 and disabled on node 2", found[0].Problem)
 }
 
 func TestWeaknessOfSeveralNodesIsOneFinding(t *testing.T) {

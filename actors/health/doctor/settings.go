@@ -57,12 +57,13 @@ func Conflicts(members []Member) (out []adminapi.Finding) {
 		names.add(m.Name, m.ID)
 		clusters.add(m.ClusterName, m.ID)
 	}
+	named := memberNames(members)
 	add := func(subject, problem, advice string) {
 		out = append(out, adminapi.Finding{Kind: adminapi.KindMisconfigured, Subject: subject, Problem: problem, Advice: advice})
 	}
 	for _, addr := range addrs.sorted() {
 		if ids := addrs[addr]; len(ids) > 1 {
-			add("address "+addr, fmt.Sprintf("nodes %s advertise the same address, %s: connections meant for one of them reach another", nodesText(ids), addr),
+			add("address "+addr, fmt.Sprintf("%s advertise the same address, %s: connections meant for one of them reach another", named.Nodes(ids...), addr),
 				"give each node its own --advertise-kafka-addr, --advertised-listeners or --advertise-raft-addr and restart it; a load balancer can serve only as a bootstrap address")
 		}
 	}
@@ -75,7 +76,7 @@ func Conflicts(members []Member) (out []adminapi.Finding) {
 	if len(clusters) > 1 {
 		var parts []string
 		for _, name := range clusters.sorted() {
-			parts = append(parts, fmt.Sprintf("%q (%s)", name, nodesText(clusters[name])))
+			parts = append(parts, fmt.Sprintf("%q on %s", name, named.Nodes(clusters[name]...)))
 		}
 		add("cluster name", "the nodes have different cluster names, "+strings.Join(parts, " and ")+": new nodes with a cluster name cannot join",
 			"restart the nodes one at a time with the same --cluster-name")

@@ -3,7 +3,6 @@ package doctor
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"
@@ -15,16 +14,17 @@ import (
 // are reported however briefly they have lasted.
 func Problems(c *adminapi.Cluster, image *metafsm.Image) []string {
 	var none, bad, away, few, behind []string
+	names := NamesOf(image)
 	unreached, there := make(map[int32]bool), make(map[int32]bool)
 	for i := range c.Nodes {
 		switch n := &c.Nodes[i]; {
 		case n.Fenced && n.BootEpoch == 0:
-			away = append(away, fmt.Sprintf("node %d (%s) has not started yet", n.ID, n.Name))
+			away = append(away, names.Nodes(n.ID)+" has not started yet")
 		case n.Fenced:
-			away = append(away, fmt.Sprintf("node %d (%s) is away", n.ID, n.Name))
+			away = append(away, names.Nodes(n.ID)+" is down or unreachable")
 		case !n.LinkUp:
 			unreached[n.ID] = true
-			away = append(away, fmt.Sprintf("node %d (%s) is not reached by node %d", n.ID, n.Name, c.Node))
+			away = append(away, names.Nodes(n.ID)+" is unreachable from "+names.Nodes(c.Node))
 		default:
 			there[n.ID] = true
 		}
@@ -35,36 +35,36 @@ func Problems(c *adminapi.Cluster, image *metafsm.Image) []string {
 			sentence, _ := Leaderless(s, func(node int32) bool { return there[node] })
 			none = append(none, sentence)
 		}
-		bad = append(bad, Offline(s)...)
+		bad = append(bad, Offline(s, names)...)
 		f, b := members(s, image, unreached)
 		few, behind = append(few, f...), append(behind, b...)
 	}
 	out := slices.Concat(none, bad, away, few, behind, rackProblems(image))
 	if len(c.Nodes) == 2 {
-		out = append(out, "a cluster of two nodes tolerates the loss of none: a majority of two is both")
+		out = append(out, "a two-node cluster tolerates no node failure: a quorum needs both nodes")
 	}
 	for i := range c.Nodes {
 		if n := &c.Nodes[i]; n.Cordoned {
-			out = append(out, fmt.Sprintf("node %d (%s) is drained and gets nothing new until 'chronik cluster undrain %d'", n.ID, n.Name, n.ID))
+			out = append(out, fmt.Sprintf("%s is drained and gets no leaders or replicas until you run 'chronik cluster undrain %d'", names.Nodes(n.ID), n.ID))
 		}
 	}
 	if c.UpgradeTo > c.Level {
-		out = append(out, fmt.Sprintf("all nodes support level %d, the cluster is at %d: 'chronik cluster features upgrade' raises it, and there is no way back", c.UpgradeTo, c.Level))
+		out = append(out, fmt.Sprintf("all nodes support feature level %d, but the cluster is at %d: run 'chronik cluster features upgrade' to raise it; this cannot be undone", c.UpgradeTo, c.Level))
 	}
 	if uneven := placement.EvenLeaders(image); len(uneven) > 0 {
-		out = append(out, fmt.Sprintf("preferred leaders are uneven: %s would make them even ('chronik cluster rebalance')", changes(len(uneven))))
+		out = append(out, fmt.Sprintf("preferred leaders are uneven: run 'chronik cluster rebalance' to balance them with %s", changes(len(uneven))))
 	}
-	return append(out, wanting(image)...)
+	return append(out, underused(image)...)
 }
 
-// wanting describes the nodes that have fewer replicas than others, such as one that has just
+// underused describes the nodes that have fewer replicas than others, such as one that has just
 // joined.
-func wanting(image *metafsm.Image) (out []string) {
+func underused(image *metafsm.Image) (out []string) {
 	named := make(map[int32]bool)
 	for _, r := range placement.EvenReplicas(image) {
 		if !named[r.To] && !r.Spreads {
 			named[r.To] = true
-			out = append(out, fmt.Sprintf("node %d has fewer replicas than others: 'chronik cluster rebalance' gives it its share", r.To))
+			out = append(out, image.NodeName(r.To)+" has fewer replicas than other nodes: run 'chronik cluster rebalance'")
 		}
 	}
 	return out
@@ -90,15 +90,15 @@ func Leaderless(s *adminapi.Shard, isThere func(node int32) bool) (sentence stri
 			live++
 		}
 	}
-	sentence = fmt.Sprintf("shard %d (%s, %d partitions) has no leader: %d of its %d voters are there", s.ID, s.Kind, s.Partitions, live, voters)
+	sentence = fmt.Sprintf("shard %d (%s, %s) has no leader: %d of %d voters available", s.ID, s.Kind, Partitions(s.Partitions), live, voters)
 	if lost = live <= voters/2; lost {
-		sentence += ", which is no majority"
+		sentence += ", which is not a quorum"
 	}
 	return sentence, lost
 }
 
 // Offline describes a shard's corrupt and diverged replicas.
-func Offline(s *adminapi.Shard) (out []string) {
+func Offline(s *adminapi.Shard, names Names) (out []string) {
 	whole := 0
 	for _, r := range s.Replicas {
 		if r.Damaged == 0 && !r.Diverged {
@@ -106,19 +106,21 @@ func Offline(s *adminapi.Shard) (out []string) {
 		}
 	}
 	if len(s.Divided) > 0 {
-		out = append(out, fmt.Sprintf("shard %d: the replicas on nodes %s have different states, and no majority says which is right", s.ID, strings.Trim(fmt.Sprint(s.Divided), "[]")))
+		out = append(out, fmt.Sprintf("shard %d: the replicas on %s have diverged, with no majority for any state: run 'chronik cluster compare'", s.ID, names.Nodes(s.Divided...)))
 	}
 	for _, r := range s.Replicas {
+		node := names.Nodes(r.Node)
+		corrupt := fmt.Sprintf("shard %d: the files of %s on %s are corrupt", s.ID, Partitions(r.Damaged), node)
 		switch {
 		case r.Diverged:
-			out = append(out, fmt.Sprintf("shard %d: the replica on node %d has another state than the others and serves nothing: have node %d removed, and let it join again with an empty data directory", s.ID, r.Node, r.Node))
+			out = append(out, fmt.Sprintf("shard %d: the replica on %s has diverged from the others and is offline: remove the node, then rejoin it with an empty data directory", s.ID, node))
 		case r.Damaged == 0:
 		case whole > 0:
-			out = append(out, fmt.Sprintf("shard %d: on node %d the files of %s are damaged and are being rebuilt", s.ID, r.Node, Partitions(r.Damaged)))
+			out = append(out, corrupt+" and are being rebuilt")
 		case len(s.Replicas) == 1:
-			out = append(out, fmt.Sprintf("shard %d: on node %d the files of %s are damaged, and no other node has them: they stay offline", s.ID, r.Node, Partitions(r.Damaged)))
+			out = append(out, corrupt+", and there is no other replica: the data stays offline")
 		default:
-			out = append(out, fmt.Sprintf("shard %d: on node %d the files of %s are damaged, as are others on all other nodes", s.ID, r.Node, Partitions(r.Damaged)))
+			out = append(out, corrupt+", and no other replica of the shard is fully intact")
 		}
 	}
 	return out
@@ -140,22 +142,25 @@ func members(s *adminapi.Shard, image *metafsm.Image, unreached map[int32]bool) 
 		if r.Role == "voter" {
 			voters++
 		}
-		b := image.Broker(r.Node)
+		b, state := image.Broker(r.Node), ""
 		switch {
 		case r.Role == "leaving":
-			behind = append(behind, fmt.Sprintf("shard %d: the replica on node %d is leaving", s.ID, r.Node))
+			state = "is being removed"
 		case b == nil || b.Fenced || unreached[r.Node]:
 		case r.Role == "non-voter" && s.Kind != metafsm.Meta.String():
-			behind = append(behind, fmt.Sprintf("shard %d: the replica on node %d is being filled%s", s.ID, r.Node, lag(&r)))
+			state = "is catching up" + lag(&r)
 		case r.InSync == nil || *r.InSync:
 		case !isBehind(&r):
-			behind = append(behind, fmt.Sprintf("shard %d: the replica on node %d does not answer", s.ID, r.Node))
+			state = "does not respond"
 		default:
-			behind = append(behind, fmt.Sprintf("shard %d: the replica on node %d is behind%s", s.ID, r.Node, lag(&r)))
+			state = "is lagging" + lag(&r)
+		}
+		if state != "" {
+			behind = append(behind, fmt.Sprintf("shard %d: the replica on %s %s", s.ID, image.NodeName(r.Node), state))
 		}
 	}
 	if voters < s.Factor {
-		few = append(few, fmt.Sprintf("shard %d (%s) has %d of the %d voters that it wants", s.ID, s.Kind, voters, s.Factor))
+		few = append(few, fmt.Sprintf("shard %d (%s) has only %d of %d voters", s.ID, s.Kind, voters, s.Factor))
 	}
 	return few, behind
 }
@@ -167,10 +172,10 @@ func isBehind(r *adminapi.Replica) bool {
 
 func lag(r *adminapi.Replica) string {
 	if f := r.Fill; f != nil && f.ETASeconds != nil {
-		return fmt.Sprintf(": %d of about %d MB are there, %.0f s left", f.BytesDone/1e6, f.BytesTotal/1e6, *f.ETASeconds)
+		return fmt.Sprintf(": %d of about %d MB copied, %.0f s left", f.BytesDone/1e6, f.BytesTotal/1e6, *f.ETASeconds)
 	}
 	if r.LagEntries == nil {
 		return ""
 	}
-	return fmt.Sprintf(", %d entries are missing", *r.LagEntries)
+	return fmt.Sprintf(": %d entries behind", *r.LagEntries)
 }

@@ -46,34 +46,34 @@ func TestProblemsInWords(t *testing.T) {
 		Replicas: []adminapi.Replica{{Node: 3, Role: "voter"}, {Node: 1, Role: "leaving"}, {Node: 2, Role: "non-voter"}},
 	})
 	require.Equal(t, []string{
-		"shard 3 (data, 1 partitions) has no leader: 1 of its 2 voters are there, which is no majority",
-		"node 2 (n2) is not reached by node 1",
-		"node 3 (n3) is away",
-		"shard 3 (data) has 1 of the 3 voters that it wants",
-		"shard 2: the replica on node 1 does not answer",
-		"shard 3: the replica on node 1 is leaving",
-		"preferred leaders are uneven: 1 change would make them even ('chronik cluster rebalance')",
+		"shard 3 (data, 1 partition) has no leader: 1 of 2 voters available, which is not a quorum",
+		"node 2 is unreachable from node 1",
+		"node 3 is down or unreachable",
+		"shard 3 (data) has only 1 of 3 voters",
+		"shard 2: the replica on node 1 does not respond",
+		"shard 3: the replica on node 1 is being removed",
+		"preferred leaders are uneven: run 'chronik cluster rebalance' to balance them with 1 change",
 	}, Problems(c, m.Image()))
 	c.Nodes[1].LinkUp = true
 	got := Problems(c, m.Image())
-	require.Contains(t, got, "shard 2: the replica on node 2 is behind, 999 entries are missing")
-	require.Contains(t, got, "shard 3: the replica on node 2 is being filled")
+	require.Contains(t, got, "shard 2: the replica on node 2 is lagging: 999 entries behind")
+	require.Contains(t, got, "shard 3: the replica on node 2 is catching up")
 	c.Shards[1].Replicas[2].Fill = &adminapi.Fill{BytesDone: 300e6, BytesTotal: 1200e6, ETASeconds: new(30.)}
-	require.Contains(t, Problems(c, m.Image()), "shard 3: the replica on node 2 is being filled: 300 of about 1200 MB are there, 30 s left")
+	require.Contains(t, Problems(c, m.Image()), "shard 3: the replica on node 2 is catching up: 300 of about 1200 MB copied, 30 s left")
 	c.Nodes = c.Nodes[:2]
-	require.Contains(t, Problems(c, m.Image()), "a cluster of two nodes tolerates the loss of none: a majority of two is both")
+	require.Contains(t, Problems(c, m.Image()), "a two-node cluster tolerates no node failure: a quorum needs both nodes")
 
 	r := c.Shards[0].Replicas
 	r[0].Damaged = 2
-	require.Contains(t, Problems(c, m.Image()), "shard 2: on node 1 the files of 2 partitions are damaged and are being rebuilt")
+	require.Contains(t, Problems(c, m.Image()), "shard 2: the files of 2 partitions on node 1 are corrupt and are being rebuilt")
 	r[1].Damaged, r[2].Diverged = 1, true
 	got = Problems(c, m.Image())
-	require.Contains(t, got, "shard 2: on node 2 the files of 1 partition are damaged, as are others on all other nodes")
-	require.Contains(t, got, "shard 2: the replica on node 3 has another state than the others and serves nothing: have node 3 removed, and let it join again with an empty data directory")
+	require.Contains(t, got, "shard 2: the files of 1 partition on node 2 are corrupt, and no other replica of the shard is fully intact")
+	require.Contains(t, got, "shard 2: the replica on node 3 has diverged from the others and is offline: remove the node, then rejoin it with an empty data directory")
 	c.Shards[0].Divided = []int32{1, 2}
-	require.Contains(t, Problems(c, m.Image()), "shard 2: the replicas on nodes 1 2 have different states, and no majority says which is right")
+	require.Contains(t, Problems(c, m.Image()), "shard 2: the replicas on nodes 1, 2 have diverged, with no majority for any state: run 'chronik cluster compare'")
 	c.Shards[0].Replicas = r[:1]
-	require.Contains(t, Problems(c, m.Image()), "shard 2: on node 1 the files of 2 partitions are damaged, and no other node has them: they stay offline")
+	require.Contains(t, Problems(c, m.Image()), "shard 2: the files of 2 partitions on node 1 are corrupt, and there is no other replica: the data stays offline")
 }
 
 // A node that joins three others leads some shards, but is given no replica of those
@@ -95,6 +95,6 @@ func TestNodeWithFewerReplicasIsNamed(t *testing.T) {
 	require.Empty(t, Problems(&adminapi.Cluster{}, m.Image()))
 	join(4)
 	require.Equal(t, []string{
-		"node 4 has fewer replicas than others: 'chronik cluster rebalance' gives it its share",
+		"node 4 has fewer replicas than other nodes: run 'chronik cluster rebalance'",
 	}, Problems(&adminapi.Cluster{}, m.Image()))
 }

@@ -20,11 +20,17 @@ import (
 // form, so fields keep their names and meaning.
 type Survey struct {
 	ClusterID string `json:"cluster_id"`
-	Node      int32  `json:"node"` // broker id, 0 if the node was never registered
-	Name      string `json:"name"`
+	Node      int32  `json:"node"`            // broker id, 0 if the node was never registered
+	Name      string `json:"name"`            // internal name
+	Label     string `json:"label,omitempty"` // configured name, if any
 	// Recovering are the shards that the node's next start recovers.
 	Recovering []uint64          `json:"recovering"`
 	Replicas   []SurveyedReplica `json:"replicas"` // by shard and replica id
+}
+
+// NodeName returns how messages refer to the node; see [metafsm.Image.NodeName].
+func (s *Survey) NodeName() string {
+	return "node " + (&metafsm.Broker{ID: s.Node, Label: s.Label}).Display()
 }
 
 // SurveyedReplica is a replica on the disk of a stopped node. Indexes are Raft log indexes. Of two
@@ -152,6 +158,9 @@ func (s *stopped) survey() (*Survey, error) {
 		return nil, err
 	}
 	out := &Survey{ClusterID: s.id.ClusterID, Node: s.nodeID(), Name: s.id.Name, Recovering: []uint64{}, Replicas: []SurveyedReplica{}}
+	if b := s.image.BrokerByName(s.id.Name); b != nil {
+		out.Label = b.Label
+	}
 	for _, p := range pending.Shards {
 		out.Recovering = append(out.Recovering, p.Shard)
 	}

@@ -71,7 +71,7 @@ func (s *stopped) recover(opts *RecoverOptions) (*Recovery, error) {
 	survivors := []int32{own.Node}
 	for _, o := range opts.Survivors {
 		if o.ClusterID != own.ClusterID {
-			return nil, fmt.Errorf("node %d (%s) belongs to cluster %s, but this node belongs to cluster %s", o.Node, o.Name, o.ClusterID, own.ClusterID)
+			return nil, fmt.Errorf("%s belongs to cluster %s, but this node belongs to cluster %s", o.NodeName(), o.ClusterID, own.ClusterID)
 		}
 		if o.Name != own.Name {
 			survivors = append(survivors, o.Node)
@@ -122,22 +122,22 @@ func (s *stopped) candidate(id uint64, own *Survey, survivors []int32, opts *Rec
 			continue
 		}
 		if r.behind(other) {
-			return nil, fmt.Sprintf("node %d (%s) has more: its replica ends at term %d, index %d, and the local one at term %d, index %d; recover the shard there, or use --force to discard the difference",
-				o.Node, s.nameOf(o), other.LastTerm, other.LastIndex, r.LastTerm, r.LastIndex)
+			return nil, fmt.Sprintf("%s has more: its replica ends at term %d, index %d, and the local one at term %d, index %d; recover the shard there, or use --force to discard the difference",
+				s.nameOf(o), other.LastTerm, other.LastIndex, r.LastTerm, r.LastIndex)
 		}
 		if !other.behind(r) && o.Node < own.Node {
-			return nil, fmt.Sprintf("node %d (%s) has an equally long replica and a lower id; recover the shard there, or use --force", o.Node, s.nameOf(o))
+			return nil, fmt.Sprintf("%s has an equally long replica and a lower id; recover the shard there, or use --force", s.nameOf(o))
 		}
 	}
 	return r, ""
 }
 
-// nameOf returns a survivor's configured name, or its internal name if none is known.
+// nameOf names a survivor. A survey by an older binary has no label, so the local metadata supplies it.
 func (s *stopped) nameOf(o *Survey) string {
-	if b := s.image.BrokerByName(o.Name); b != nil && b.Label != "" {
-		return b.Label
+	if o.Label == "" {
+		return s.image.NodeName(o.Node)
 	}
-	return o.Name
+	return o.NodeName()
 }
 
 // voters counts a shard's voters and returns those on nodes that did not survive.

@@ -94,7 +94,7 @@ func (k *Checker) peersFor(s *metafsm.Shard, t repair.Target) []repair.Peer {
 			continue
 		}
 		name := node.Name
-		peers = append(peers, repair.Peer{Name: name, Records: func(ctx context.Context, from, to int64) (partlog.Chunk, error) {
+		peers = append(peers, repair.Peer{Name: "node " + node.Display(), Records: func(ctx context.Context, from, to int64) (partlog.Chunk, error) {
 			ctx, cancel := k.Work.Within(ctx, recordsTimeout)
 			defer cancel()
 			var resp recordsResponse

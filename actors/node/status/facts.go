@@ -26,7 +26,7 @@ func (x *Monitor) facts() *doctor.Facts {
 	}
 	x.more(f)
 	image, now := x.Image.Load(), x.System.Elapsed()
-	f.Members, f.Racks = x.members(image), doctor.RacksOf(image)
+	f.Names, f.Members, f.Racks = doctor.NamesOf(image), x.members(image), doctor.RacksOf(image)
 	for _, s := range image.Shards() {
 		p, told := x.Progress(s.ID)
 		sh := doctor.Shard{Shard: x.shardStatus(image, s, p, told)}
@@ -42,7 +42,7 @@ func (x *Monitor) facts() *doctor.Facts {
 			slices.Sort(sh.Away)
 		}
 		if told {
-			sh.Faults = doctor.Offline(&sh.Shard)
+			sh.Faults = doctor.Offline(&sh.Shard, f.Names)
 		}
 		if q, here := x.Shards.Hosted(s.ID); here && q.Role.Oldest() != 0 {
 			sh.Waited = now - q.Role.Oldest()

@@ -84,7 +84,7 @@ func TestTwoLevelsLiveTogetherAndOlderProgramsAreRefused(t *testing.T) {
 	s := brokertest.Status(ctx, t, c.Nodes[0])
 	require.EqualValues(t, 1, s.Level, "nobody has asked for more")
 	require.EqualValues(t, 2, s.UpgradeTo)
-	require.Contains(t, s.Problems, "all nodes support level 2, the cluster is at 1: 'chronik cluster features upgrade' raises it, and there is no way back")
+	require.Contains(t, s.Problems, "all nodes support feature level 2, but the cluster is at 1: run 'chronik cluster features upgrade' to raise it; this cannot be undone")
 	brokertest.ApplyChange(ctx, t, c.Nodes[0], upgrade)
 	brokertest.ApplyChange(ctx, t, c.Nodes[1], upgrade)
 	s = brokertest.Status(ctx, t, c.Nodes[0])

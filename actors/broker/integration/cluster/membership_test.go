@@ -90,7 +90,7 @@ func TestNodesAreDrainedAndRemoved(t *testing.T) {
 	leads(t, brokertest.Status(ctx, t, first))
 
 	// A drained node gets nothing, whoever looks for a place, until it is told.
-	require.Contains(t, strings.Join(brokertest.Status(ctx, t, first).Problems, "\n"), "is drained and gets nothing new until 'chronik cluster undrain 3'")
+	require.Contains(t, strings.Join(brokertest.Status(ctx, t, first).Problems, "\n"), "is drained and gets no leaders or replicas until you run 'chronik cluster undrain 3'")
 	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 6, 3, nil, "after")
 	require.NoError(t, err)
 	require.NotContains(t, hosts(ctx, t, cl, "after"), int32(3))

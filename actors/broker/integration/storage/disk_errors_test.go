@@ -308,7 +308,7 @@ func damagedFile(t *testing.T, size int) {
 	require.Equal(t, kerr.KafkaStorageError.Code, r.Produce("bad", 0, brokertest.Batch("late")).ErrorCode)
 	require.Zero(t, r.Produce("good", 0, brokertest.Batch("late")).ErrorCode)
 	brokertest.Eventually(t, func() bool { // nobody else has it, and that is told
-		return strings.Contains(brokertest.Get(t, b, "/api/v1/cluster"), "the files of 1 partition are damaged, and no other node has them: they stay offline") &&
+		return strings.Contains(brokertest.Get(t, b, "/api/v1/cluster"), "the files of 1 partition on node 1 are corrupt, and there is no other replica: the data stays offline") &&
 			brokertest.Metric(t, b, "chronik_storage_repair_failures_total") > 0
 	})
 	for path, says := range map[string]string{

@@ -220,7 +220,7 @@ func TestR5DivergedReplicaGoesOffline(t *testing.T) {
 		for i, b := range c.Nodes {
 			brokertest.Eventually(t, func() bool {
 				p := brokertest.PartitionsAt(ctx, t, cl, b.NodeID(), "t")[0]
-				return strings.Contains(brokertest.Get(t, b, "/api/v1/cluster"), "has another state than the others and serves nothing") &&
+				return strings.Contains(brokertest.Get(t, b, "/api/v1/cluster"), "has diverged from the others and is offline") &&
 					slices.Contains(p.OfflineReplicas, c.Nodes[leader].NodeID()) && p.Leader != c.Nodes[leader].NodeID()
 			}, "node %d", i)
 			require.Equal(t, i == leader, brokertest.Metric(t, b, "chronik_storage_diverged_replicas") == 1)

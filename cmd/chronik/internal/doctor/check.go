@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,27 +25,31 @@ const checkWait = 5 * time.Second
 type Checkup struct {
 	Nodes    []int32            `json:"nodes"` // the nodes that responded
 	Findings []adminapi.Finding `json:"findings"`
+
+	names doctor.Names
 }
 
 func newDoctorCheck() *cobra.Command {
 	var f doctorFlags
 	var watch bool
 	cmd := &cobra.Command{
-		Use: "check", Short: "Ask all nodes of a running cluster what is wrong",
-		Long: `Ask all nodes of a running cluster what is wrong, causes first: nodes that do not
-answer or do not reach each other, full or slow disks, actors that are stuck or get
-more than they can handle, damaged files, shards without a leader or with too few
-replicas in sync, appends and requests without an outcome, credits that leaked, and
-consumer groups that do not get on. Each finding says since when, whom it hurts and
-what to do. The exit code is 0 if nothing is wrong, and 1 otherwise; with --watch it
-is 1 if anything was wrong at any time.
+		Use: "check", Short: "Check the health of a running cluster",
+		Long: `Collect health findings from all nodes of a running cluster. Each finding states the
+problem, when it began, its impact and the remedy. Causes come before their effects.
 
-The node at --admin names the others. Where their admin addresses are reached only
-from their own machines, ask there, or name several, separated by commas.
+The checks cover unreachable nodes, network failures, full or slow disks, corrupt
+data, leaderless and under-replicated shards, stuck requests, transactions and
+consumer groups, clocks, certificates, and conflicting or insecure settings.
 
---json prints an object with nodes (that answered) and findings: kind, subject, nodes,
-since, problem, advice, shard, topics, groups, and actor (depth, messages, stack) of
-an actor that is stuck. With --watch it prints one object per second.`,
+The exit code is 0 if there are no findings, and 1 otherwise. With --watch it is 1 if
+there was a finding at any time.
+
+The other nodes are discovered through the node at --admin. If their advertised admin
+addresses are unreachable from here, list all nodes in --admin, separated by commas.
+
+--json prints an object with nodes (those that responded) and findings: kind, subject,
+nodes, since, problem, advice, shard, topics, groups and, for a stuck actor, actor
+(depth, messages, stack). With --watch it prints one object per second.`,
 		Example: `  chronik doctor check
   chronik doctor check --watch
   chronik doctor check --admin host1,host2,host3 --json | jq '.findings[].problem'`,
@@ -66,7 +69,7 @@ an actor that is stuck. With --watch it prints one object per second.`,
 		},
 	}
 	f.Add(cmd, "print the findings as JSON")
-	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "check again each second, until interrupted; show changes")
+	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "repeat the check every second until interrupted, and show changes")
 	return cmd
 }
 
@@ -140,20 +143,20 @@ func (f *doctorFlags) check(ctx context.Context) (*Checkup, error) {
 		return nil, err
 	}
 	f.askAll(ctx, given)
-	var told []*adminapi.Diagnosis
+	var reports []*adminapi.Diagnosis
 	peers := make(map[int32]adminapi.Peer)
 	for _, a := range given {
 		if a.err == nil {
-			told = append(told, a.d)
+			reports = append(reports, a.d)
 			for _, p := range a.d.Peers {
 				peers[p.ID] = p
 			}
 		}
 	}
-	if len(told) == 0 {
+	if len(reports) == 0 {
 		return nil, given[0].err
 	}
-	for _, d := range told {
+	for _, d := range reports {
 		delete(peers, d.Node)
 	}
 	var others []answer
@@ -168,11 +171,11 @@ func (f *doctorFlags) check(ctx context.Context) (*Checkup, error) {
 		case a.err != nil && !known:
 			silent.Findings = append(silent.Findings, a.silence())
 		case a.peer != nil && a.err == nil:
-			told = append(told, a.d)
+			reports = append(reports, a.d)
 		}
 	}
-	c := &Checkup{Nodes: []int32{}, Findings: doctor.Merge(append(told, silent))}
-	for _, d := range told {
+	c := &Checkup{Nodes: []int32{}, Findings: doctor.Merge(append(reports, silent)), names: doctor.NamesIn(reports)}
+	for _, d := range reports {
 		c.Nodes = append(c.Nodes, d.Node)
 	}
 	slices.Sort(c.Nodes)
@@ -190,24 +193,25 @@ func (f *doctorFlags) askAll(ctx context.Context, all []answer) {
 
 func (a *answer) ask(ctx context.Context, f *doctorFlags) {
 	if a.addr == "" {
-		a.err = errors.New("its admin address is not known")
+		a.err = errors.New("the address of its admin API is unknown")
 		return
 	}
 	a.d = new(adminapi.Diagnosis)
 	a.err = (&cli.AdminFlags{Addr: a.addr, Wait: checkWait, Access: f.Access, Plaintext: f.Plaintext}).Get(ctx, "/api/v1/doctor", a.d)
 	if a.err == nil && a.peer != nil && a.d.Node != a.peer.ID {
-		a.err = fmt.Errorf("at its admin address %s answers node %d: name the addresses of all nodes with --admin", a.addr, a.d.Node)
+		a.err = fmt.Errorf("its admin address %s leads to %s: list the addresses of all nodes in --admin",
+			a.addr, doctor.Names{a.d.Node: a.d.Label}.Nodes(a.d.Node))
 	}
 }
 
 // silence returns the finding for a node that did not report its health.
 func (a *answer) silence() adminapi.Finding {
 	if a.peer != nil {
-		return doctor.Silence(a.peer.ID, cmp.Or(a.peer.Label, a.peer.Name), cli.ErrorLine(a.err))
+		return doctor.Silence(a.peer.ID, a.peer.Label, cli.ErrorLine(a.err))
 	}
 	return adminapi.Finding{
 		Kind: adminapi.KindSilentNode, Subject: a.addr, Nodes: []int32{}, Topics: []adminapi.TopicPartitions{}, Groups: []string{},
-		Problem: "a node does not tell how it is: " + cli.ErrorLine(a.err), Advice: doctor.SilenceAdvice,
+		Problem: "the node at " + a.addr + " does not report its health: " + cli.ErrorLine(a.err), Advice: doctor.SilenceAdvice,
 	}
 }
 
@@ -216,39 +220,39 @@ func (f *doctorFlags) show(out io.Writer, c *Checkup) error {
 		return cli.NewEncoder(out).Encode(c)
 	}
 	if len(c.Findings) == 0 {
-		_, err := text.Fprintf(out, "nothing is wrong on %s\n", cli.Count(len(c.Nodes), "node"))
+		_, err := text.Fprintf(out, "no problems found on %s\n", cli.Count(len(c.Nodes), "node"))
 		return err
 	}
 	text.Fprintf(out, "%s on %s\n", cli.Count(len(c.Findings), "problem"), cli.Count(len(c.Nodes), "node"))
 	for i := range c.Findings {
-		printFinding(out, &c.Findings[i])
+		printFinding(out, &c.Findings[i], c.names)
 	}
 	return nil
 }
 
-func printFinding(out io.Writer, f *adminapi.Finding) {
+func printFinding(out io.Writer, f *adminapi.Finding, names doctor.Names) {
 	text.Fprintf(out, "\n! %s\n", f.Problem)
 	if !f.Since.IsZero() {
-		text.Fprintf(out, "  since: %s, seen by node %s\n", f.Since.Local().Format(time.DateTime), cli.JoinInts(f.Nodes))
+		text.Fprintf(out, "  since: %s, reported by %s\n", f.Since.Local().Format(time.DateTime), names.Nodes(f.Nodes...))
 	}
-	if hurt := hurtText(f); hurt != "" {
-		text.Fprintf(out, "  hurts: %s\n", hurt)
+	if impact := impactText(f); impact != "" {
+		text.Fprintf(out, "  impact: %s\n", impact)
 	}
-	text.Fprintf(out, "  do: %s\n", f.Advice)
+	text.Fprintf(out, "  remedy: %s\n", f.Advice)
 	if f.Actor == nil {
 		return
 	}
 	text.Fprintf(out, "  mailbox: %s\n", cli.Count(f.Actor.Depth, "message"))
 	for _, m := range f.Actor.Messages {
-		text.Fprintf(out, "    %d %s, the first for %v\n", m.Count, m.Type, time.Duration(m.WaitedSeconds*float64(time.Second)).Round(100*time.Millisecond))
+		text.Fprintf(out, "    %d %s, oldest %v\n", m.Count, m.Type, time.Duration(m.WaitedSeconds*float64(time.Second)).Round(100*time.Millisecond))
 	}
 	if f.Actor.Stack != "" {
 		fmt.Fprintf(out, "  stack:\n    %s\n", strings.ReplaceAll(text.ShowLines(strings.TrimSpace(f.Actor.Stack)), "\n", "\n    "))
 	}
 }
 
-// hurtText names whom a finding hurts, if that is not too much.
-func hurtText(f *adminapi.Finding) string {
+// impactText lists the first few shards, topics and groups that a finding affects.
+func impactText(f *adminapi.Finding) string {
 	const most = 5
 	var parts []string
 	if len(f.Shards) > 0 {

@@ -23,7 +23,7 @@ import (
 // Command returns the doctor command.
 func Command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "doctor", Short: "Find what is wrong in a running cluster, and recover shards of stopped nodes", GroupID: cli.GroupNode,
+		Use: "doctor", Short: "Diagnose a running cluster, or inspect and recover a stopped node", GroupID: cli.GroupNode,
 		Example: `  chronik doctor check
   chronik doctor inspect --data-dir ./chronik-data
   chronik doctor recover-shard --data-dir ./chronik-data --all --dry-run`,
@@ -34,22 +34,24 @@ func Command() *cobra.Command {
 }
 
 // readingStored is the progress message while a command opens a stopped node's write-ahead log.
-const readingStored = "reading the node's log"
+const readingStored = "reading the write-ahead log"
 
 func newDoctorInspect() *cobra.Command {
 	var dataDir string
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use: "inspect", Short: "List the replicas on the disk of a stopped node",
-		Long: `List the replicas on the disk of a stopped node: where the log of each ends (term and
-index of its last entry), what of it was known to be committed, and the index of
-its checkpoint. Of two replicas of a shard the one with the higher last term has
-more, at equal terms the one with the higher last index.
+		Long: `List the replicas on the disk of a stopped node. For each one, show the term and index
+of its last Raft entry, the highest index known to be committed, and the index of its
+checkpoint.
 
---json prints an object with cluster_id, node, name, recovering (shards that the next
-start recovers) and replicas (shard, replica, kind, role, last_term, last_index,
-committed, checkpoint, partitions, damage); 'chronik doctor recover-shard' reads it
-as --survivor.`,
+Of two replicas of a shard, the one with the higher last term is more up to date. At
+equal terms, the one with the higher last index is.
+
+--json prints an object with cluster_id, node, name (internal), label (the node's
+--name, if any), recovering (shards that the next start recovers) and replicas (shard,
+replica, kind, role, last_term, last_index, committed, checkpoint, partitions, damage).
+Pass that output to 'chronik doctor recover-shard --survivor'.`,
 		Example: `  chronik doctor inspect --data-dir ./chronik-data
   chronik doctor inspect --data-dir /var/lib/chronik --json >node2.json`,
 		Args: cli.Args(cobra.NoArgs),
@@ -72,13 +74,13 @@ as --survivor.`,
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&dataDir, "data-dir", "", "the node's data `directory`")
+	cmd.Flags().StringVar(&dataDir, "data-dir", "", "the stopped node's data `directory`")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
 	return cmd
 }
 
 func printSurvey(out io.Writer, s *broker.Survey) {
-	text.Fprintf(out, "node %d (%s) of cluster %s\n", s.Node, s.Name, s.ClusterID)
+	text.Fprintf(out, "%s of cluster %s\n", s.NodeName(), s.ClusterID)
 	if len(s.Recovering) > 0 {
 		text.Fprintf(out, "the next start recovers shards %s\n", strings.Trim(fmt.Sprint(s.Recovering), "[]"))
 	}
@@ -100,34 +102,38 @@ func newDoctorRecover() *cobra.Command {
 	var survivors []string
 	var all, asJSON bool
 	cmd := &cobra.Command{
-		Use: "recover-shard", Short: "Go on with one replica of shards that lost their majority for good",
-		Long: `Go on with one replica of shards that lost their majority for good: the replica on
-this disk becomes the only member of its shard, under a new id and with all that its
-log has. What the lost nodes had acknowledged and this one never got is lost; the
-command says in words what that may be. --dry-run only says it.
+		Use: "recover-shard", Short: "Recover shards that have permanently lost their quorum",
+		Long: `Recover shards that have permanently lost their quorum. The replica on this disk keeps
+its whole log and becomes the only member of its shard, with a new replica id.
+Acknowledged writes that never reached it are lost. The command describes what may be
+lost; run it with --dry-run first.
 
-Use it when the lost nodes will never come back; while they might, wait for them.
-They must never be started again with their old data. Stop all nodes that survived.
-Of all of them the one with the longest replica of a shard recovers it; the others
-are named by --survivor, a data directory or what 'chronik doctor inspect --json'
-printed there. A shard that has a majority among them is refused, and so is a
-replica that is shorter than another one, except with --force.
+Use it only if the lost nodes will never return. They must never be started again with
+their old data.
 
-The metadata (shard 1) are rewritten at once. Any other shard is recovered when this
-node starts the next time and the metadata have a leader. So after the loss of two
-nodes of three: recover all shards on the one that is left, start it, remove the
-lost nodes with 'chronik cluster remove', and start new ones with --join. Other
-survivors are started after the one that the metadata were recovered on, and get new
-copies of what was recovered elsewhere.
+Stop all surviving nodes first. Recover each shard on the survivor with the most
+up-to-date replica, and pass the other survivors with --survivor. The command rejects
+a shard whose survivors still form a quorum. It also rejects a replica that is behind
+another survivor's, unless --force is given.
+
+The metadata shard (shard 1) is rewritten immediately. Other shards are recovered at
+this node's next start, once the metadata shard has a leader. Start the node on which
+the metadata shard was recovered first. Other survivors then replicate the recovered
+shards again.
+
+After losing two of three nodes:
+  1. Recover all shards on the remaining node, and start it.
+  2. Remove the lost nodes with 'chronik cluster remove'.
+  3. Start new nodes with --join.
 
 --json prints an object with cluster_id, node, dry_run, shards (shard, kind, replica,
-last_term, last_index, topics, loss) and skipped (why others are not recovered here).`,
+last_term, last_index, topics, loss) and skipped (why other shards are not recovered).`,
 		Example: `  chronik doctor recover-shard --data-dir ./chronik-data --all --dry-run
   chronik doctor recover-shard --data-dir ./chronik-data --shard 1 --shard 5 --survivor node2.json`,
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if opts.DataDir == "" || all == (len(shards) > 0) {
-				return cli.Usagef("--data-dir, and --shard or --all, are needed (see 'chronik doctor recover-shard --help')")
+				return cli.Usagef("specify --data-dir, and either --shard or --all (see 'chronik doctor recover-shard --help')")
 			}
 			opts.FS, opts.Logger = vfs.OS(), zerolog.Nop()
 			for _, s := range shards {
@@ -156,12 +162,12 @@ last_term, last_index, topics, loss) and skipped (why others are not recovered h
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&opts.DataDir, "data-dir", "", "data `directory` of the node that goes on")
-	f.UintSliceVar(&shards, "shard", nil, "shard to recover; can be repeated")
-	f.BoolVar(&all, "all", false, "recover every shard that lost its majority and is longest here")
-	f.StringArrayVar(&survivors, "survivor", nil, "another node that survived: its data directory, or a file from 'inspect --json'; can be repeated")
-	f.BoolVar(&opts.Force, "force", false, "also if another survivor has more")
-	f.BoolVar(&opts.DryRun, "dry-run", false, "say what would be done, and do nothing")
+	f.StringVar(&opts.DataDir, "data-dir", "", "data `directory` of the surviving node to recover on")
+	f.UintSliceVar(&shards, "shard", nil, "`id` of a shard to recover; can be repeated")
+	f.BoolVar(&all, "all", false, "recover every shard that has lost its quorum and is most up to date on this node")
+	f.StringArrayVar(&survivors, "survivor", nil, "`path` of another survivor's data directory, or of its 'doctor inspect --json' output; can be repeated")
+	f.BoolVar(&opts.Force, "force", false, "recover even if another survivor has a more up-to-date replica, and discard the difference")
+	f.BoolVar(&opts.DryRun, "dry-run", false, "print what would be done, and change nothing")
 	f.BoolVar(&asJSON, "json", false, "print one JSON object")
 	return cmd
 }
@@ -182,7 +188,7 @@ func readSurvey(path string) (*broker.Survey, error) {
 	}
 	s := new(broker.Survey)
 	if err := json.Unmarshal(raw, s); err != nil || s.ClusterID == "" || s.Name == "" {
-		return nil, fmt.Errorf("--survivor %s: it is not what 'chronik doctor inspect --json' prints", path)
+		return nil, fmt.Errorf("--survivor %s: the file is not the output of 'chronik doctor inspect --json'", path)
 	}
 	return s, nil
 }
@@ -201,8 +207,8 @@ func printRecovery(out io.Writer, r *broker.Recovery) {
 		verb = "would be recovered"
 	}
 	for _, s := range r.Shards {
-		text.Fprintf(out, "shard %d (%s) %s from replica %d of node %d, whose log ends at term %d, index %d\n",
-			s.Shard, s.Kind, verb, s.Replica, r.Node, s.LastTerm, s.LastIndex)
+		text.Fprintf(out, "shard %d (%s) %s from replica %d on this node, whose log ends at term %d, index %d\n",
+			s.Shard, s.Kind, verb, s.Replica, s.LastTerm, s.LastIndex)
 		if len(s.Topics) > 0 {
 			text.Fprintf(out, "  topics: %s\n", strings.Join(s.Topics, ", "))
 		}
@@ -211,13 +217,13 @@ func printRecovery(out io.Writer, r *broker.Recovery) {
 		}
 	}
 	for _, s := range r.Skipped {
-		text.Fprintf(out, "not %s\n", s)
+		text.Fprintf(out, "skipped %s\n", s)
 	}
 	switch {
 	case len(r.Shards) == 0:
 		fmt.Fprintln(out, "nothing to recover")
 	case !r.DryRun:
-		fmt.Fprintln(out, "start this node to go on; the lost nodes must never run again with their old data")
+		fmt.Fprintln(out, "start this node to complete the recovery; the lost nodes must never run again with their old data")
 	}
 }
 

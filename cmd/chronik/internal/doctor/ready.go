@@ -25,12 +25,14 @@ func newDoctorReady() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ready", Short: "Check that a node serves Kafka clients and has caught up",
 		Long: `Check that a node is ready: it serves Kafka clients, has caught up since its start,
-and votes in every shard where it is meant to. In a rolling restart, wait for this
-before you stop the next node. The exit code is 0 if the node is ready, and 1 if it is
-not or does not respond; the error says why.
+and has become a voter in every shard that needs it. In a rolling restart, wait for
+this before you stop the next node.
 
---json prints what the node serves at /ready: an object with ready, reasons and
-degraded (what does not work meanwhile). /ready needs no credentials, so the command
+The exit code is 0 if the node is ready. It is 1 if the node is not ready or does not
+respond, and the error gives the reason.
+
+--json prints the node's response to /ready: an object with ready, reasons and
+degraded (features that are unavailable). /ready needs no credentials, so the command
 uses plain HTTP unless --tls, --tls-ca or --tls-cert is given.`,
 		Example: `  chronik doctor ready
   chronik doctor ready --wait 1m && chronik topic create orders
@@ -58,7 +60,7 @@ uses plain HTTP unless --tls, --tls-ca or --tls-cert is given.`,
 			}
 		},
 	}
-	f.Add(cmd, "print the answer as JSON")
+	f.Add(cmd, "print the response as JSON")
 	cmd.Flags().DurationVar(&wait, "wait", 0, "wait up to this long for the node to become ready")
 	return cmd
 }
@@ -88,7 +90,7 @@ func (f *doctorFlags) askReady(ctx context.Context, addr string) (*readiness, er
 	defer resp.Body.Close()
 	r := &readiness{}
 	if err := json.NewDecoder(resp.Body).Decode(r); err != nil || !r.Ready && len(r.Reasons) == 0 {
-		return nil, fmt.Errorf("%s answers %s: is it the admin address of a chronik node?", addr, resp.Status)
+		return nil, fmt.Errorf("%s responded with %s: is it the admin API of a chronik node?", addr, resp.Status)
 	}
 	if !r.Ready {
 		return r, fmt.Errorf("the node at %s is not ready: %s", addr, strings.Join(r.Reasons, "; "))

@@ -21,8 +21,8 @@ func newDoctorRepair() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "repair", Short: "Repair a stopped node whose checkpoints are corrupt or missing",
 		Long: `Repair a stopped node that does not start because a checkpoint is corrupt or missing.
-A node of a cluster needs this only for shards that have no other replica; it
-replicates all others by itself.
+In a cluster, this is needed only for shards that have no other replica. The node
+restores all other shards from its peers automatically.
 
 If the write-ahead log still has the shard's whole history, the next start rebuilds
 the shard and nothing is lost. Otherwise the shard's partitions restart empty at
@@ -48,7 +48,7 @@ or rejoin), lost (partitions that restart empty) and kept (the renamed directory
 			switch {
 			case errors.Is(err, datadir.ErrDataLoss):
 				printRepair(cmd.ErrOrStderr(), plan)
-				return fmt.Errorf("%w: restore a copy of the data directory, or repeat with --accept-data-loss", err)
+				return fmt.Errorf("%w: restore a backup of the data directory, or repeat with --accept-data-loss", err)
 			case err != nil:
 				return doctorError(err)
 			case asJSON:
@@ -89,7 +89,7 @@ func printRepair(out io.Writer, plan []datadir.RepairedShard) {
 			fmt.Fprintln(out, "  ! reset the offsets of groups that read them ('chronik group reset')")
 		}
 		if r.Kept != "" {
-			text.Fprintf(out, "  its former files are in %s; delete them when you no longer need them\n", r.Kept)
+			text.Fprintf(out, "  its old files are in %s; delete them when you no longer need them\n", r.Kept)
 		}
 	}
 }

@@ -21,7 +21,7 @@ import (
 // Goal: a finding is shown with all that a person needs, and the exit code says that
 // there is one. Method: scripted answers.
 func TestDoctorCheckShowsFindings(t *testing.T) {
-	d := adminapi.Diagnosis{Node: 1, Name: "n1", Findings: []adminapi.Finding{{
+	d := adminapi.Diagnosis{Node: 1, Name: "hash1", Label: "n1", Findings: []adminapi.Finding{{
 		Kind: adminapi.KindStuckActor, Subject: "commit/5.1", Nodes: []int32{1}, Since: time.Now(), Problem: "it is stuck", Advice: "free it", Shard: 5,
 		Topics: []adminapi.TopicPartitions{{Topic: "orders", Partitions: []int32{0, 1, 2, 7}}}, Groups: []string{"g"},
 		Actor: &adminapi.ActorState{Depth: 2, Messages: []adminapi.MailboxMessage{{Type: "*commit.Op", Count: 2, WaitedSeconds: 4}}, Stack: "goroutine 7\nhere"},
@@ -29,7 +29,7 @@ func TestDoctorCheckShowsFindings(t *testing.T) {
 	fakeAdmin(t, d)
 	r := chronik(t, "", "doctor", "check")
 	r.fails(t, cli.ExitFailure, "1 problem found")
-	for _, s := range []string{"! it is stuck", "seen by node 1", "orders (0-2,7), group g", "do: free it", "2 *commit.Op, the first for 4s", "    goroutine 7\n    here"} {
+	for _, s := range []string{"! it is stuck", "reported by node 1 (n1)", "orders (0-2,7), group g", "remedy: free it", "2 *commit.Op, oldest 4s", "    goroutine 7\n    here"} {
 		require.Contains(t, r.out, s)
 	}
 	r = chronik(t, "", "doctor", "check", "--json")
@@ -38,14 +38,14 @@ func TestDoctorCheckShowsFindings(t *testing.T) {
 	require.Equal(t, "commit/5.1", into[doctor.Checkup](t, r).Findings[0].Subject)
 
 	fakeAdmin(t, adminapi.Diagnosis{Node: 1})
-	require.Equal(t, "nothing is wrong on 1 node\n", chronik(t, "", "doctor", "check").ok(t).out)
+	require.Equal(t, "no problems found on 1 node\n", chronik(t, "", "doctor", "check").ok(t).out)
 	// A peer whose admin address leads to another node, and one without any.
 	requests := fakeAdmin(t, &d)
-	d.Findings, d.Peers = nil, []adminapi.Peer{{ID: 2, Name: "n2", AdminAddr: os.Getenv("CHRONIK_ADMIN")}, {ID: 3, Name: "n3"}}
+	d.Findings, d.Peers = nil, []adminapi.Peer{{ID: 2, Name: "n2", AdminAddr: os.Getenv("CHRONIK_ADMIN")}, {ID: 3, Name: "hash3", Label: "n3"}}
 	r = chronik(t, "", "doctor", "check")
 	r.fails(t, cli.ExitFailure, "2 problems found")
-	require.Contains(t, r.out, "answers node 1: name the addresses of all nodes with --admin")
-	require.Contains(t, r.out, "node 3 (n3) does not tell how it is: its admin address is not known")
+	require.Contains(t, r.out, "leads to node 1 (n1): list the addresses of all nodes in --admin")
+	require.Contains(t, r.out, "node 3 (n3) does not report its health: the address of its admin API is unknown")
 	require.Len(t, *requests, 2)
 	fakeAdmin(t, 503)
 	chronik(t, "", "doctor", "check").fails(t, cli.ExitFailure, "the sentence for 503")
@@ -104,7 +104,7 @@ func TestDoctorNamesTheCulprit(t *testing.T) {
 		all := into[doctor.Checkup](t, r).Findings
 		require.Equal(t, min(len(all), 1), code)
 		for _, f := range all {
-			if f.Kind != adminapi.KindSlowDisk && f.Kind != adminapi.KindHotMailbox && !strings.Contains(f.Problem, "gets no processor") {
+			if f.Kind != adminapi.KindSlowDisk && f.Kind != adminapi.KindHotMailbox && !strings.Contains(f.Problem, "gets no CPU time") {
 				found = append(found, f)
 			}
 		}

@@ -152,7 +152,7 @@ func TestRecoverFromTheLossOfAMajority(t *testing.T) {
 	require.Equal(t, own, into[broker.Survey](t, doctor("inspect", "--data-dir", c.dirs[0], "--json")), "a dry run changes nothing")
 	// Another survivor with more of one shard.
 	other := own
-	other.Node, other.Name, other.Replicas = 99, "other", slices.Clone(own.Replicas)
+	other.Node, other.Name, other.Label, other.Replicas = 99, "hash", "other", slices.Clone(own.Replicas)
 	other.Replicas[2].LastIndex++
 	longer := other.Replicas[2].Shard
 	raw, err := json.Marshal(other)
@@ -166,14 +166,14 @@ func TestRecoverFromTheLossOfAMajority(t *testing.T) {
 	require.Len(t, all.Shards, len(would.Shards)-1)
 	require.Len(t, all.Skipped, 1)
 	require.NoError(t, os.WriteFile(survey, []byte("{}"), 0o600))
-	doctor(one...).fails(t, cli.ExitFailure, "it is not what 'chronik doctor inspect --json' prints")
+	doctor(one...).fails(t, cli.ExitFailure, "is not the output of 'chronik doctor inspect --json'")
 
 	out := doctor("recover-shard", "--data-dir", c.dirs[0], "--all").ok(t).out
 	require.Contains(t, out, "shard 1 (meta) recovered from replica")
 	require.Contains(t, out, "topics: t")
 	require.Contains(t, out, "are lost")
 	// Again, as after an interruption: the metadata are done.
-	require.Contains(t, doctor("recover-shard", "--data-dir", c.dirs[0], "--all").ok(t).out, "not shard 1: 1 of its 1 voters survived")
+	require.Contains(t, doctor("recover-shard", "--data-dir", c.dirs[0], "--all").ok(t).out, "skipped shard 1: 1 of its 1 voters survived")
 	require.Len(t, into[broker.Survey](t, doctor("inspect", "--data-dir", c.dirs[0], "--json")).Recovering, len(would.Shards)-1)
 
 	alone := startNode(t, c.dirs[0], nil, "--gossip-addr", c.gossip[0], "--join", c.gossip[1])
@@ -221,4 +221,15 @@ func TestRecoverFromTheLossOfAMajority(t *testing.T) {
 	for _, n := range late {
 		require.Zero(t, n.stop(t, syscall.SIGTERM))
 	}
+}
+
+// "doctor inspect" calls a stopped node by its --name, like the commands that query a running one.
+func TestDoctorInspectPrintsTheConfiguredName(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	dir := t.TempDir()
+	n := startNode(t, dir, nil, "--name", "kafka-0")
+	eventually(t, "the name is in the metadata", func() bool { return n.clusterStatus(t).Nodes[0].Label == "kafka-0" })
+	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	require.Contains(t, chronik(t, "", "doctor", "inspect", "--data-dir", dir).ok(t).out, "node 1 (kafka-0) of cluster ")
 }

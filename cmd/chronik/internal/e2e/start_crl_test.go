@@ -83,6 +83,6 @@ func TestDoctorComparesNodesAndNames(t *testing.T) {
 		"--kafka-tls-cert", pair.Cert, "--kafka-tls-key", pair.Key)
 	eventually(t, "both are reported", func() bool {
 		out := n.chronik(t, "", "doctor", "check", "--json", "--admin", n.ready["admin"]).out
-		return strings.Contains(out, "lacks the name 127.0.0.2") && strings.Contains(out, "disagree on TLS on all Kafka listeners: it is on at node 2 and off at node 1")
+		return strings.Contains(out, "lacks the name 127.0.0.2") && strings.Contains(out, "disagree on TLS on all Kafka listeners: it is enabled on node 2 and disabled on node 1")
 	})
 }

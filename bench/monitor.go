@@ -32,8 +32,7 @@ type processors struct {
 	sum  time.Duration
 }
 
-// used returns the sum so far. What a process took after the last call before
-// its end is not in it.
+// used returns the total so far. It misses what a process used between the last call and its exit.
 func (p *processors) used(pids []int) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -121,7 +120,7 @@ func (r *run) pids() []int {
 	return r.server.Pids
 }
 
-// meter measures what server and client take from one moment to another.
+// meter measures the resource usage of server and client over an interval.
 type meter struct {
 	run            *run
 	server, client time.Duration
@@ -132,8 +131,8 @@ func (r *run) startMeter() *meter {
 	return &meter{run: r, server: r.used(r.pids()), client: machine.OwnCPU(), began: time.Now()}
 }
 
-// metered calls do and returns what was taken from rec.from until rec.to(), also
-// if that is cut meanwhile, or until do returned.
+// metered calls do and returns the resource usage from rec.from until rec.to(), which may be cut
+// meanwhile, or until do returns.
 func (r *run) metered(ctx context.Context, rec *recorder, do func() error) (server, client *report.Usage, err error) {
 	over, done := context.WithCancel(ctx)
 	defer done()

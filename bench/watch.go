@@ -29,7 +29,7 @@ func (w *watch) acked(partition int32, now time.Duration) {
 	p := &w.parts[partition]
 	last := p.last.Swap(int64(now))
 	if fault := w.fault.Load(); fault != 0 && int64(now) > fault && last != 0 {
-		// A pause may have begun before the fault: records were under way.
+		// A pause may have begun before the fault, with records in flight.
 		pause := int64(now) - last
 		for old := p.longest.Load(); pause > old && !p.longest.CompareAndSwap(old, pause); {
 			old = p.longest.Load()

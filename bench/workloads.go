@@ -130,8 +130,7 @@ func (r *run) consume(ctx context.Context) (report.Result, error) {
 	return res, enough(t)
 }
 
-// pass reads everything once. Unless whole is set it may end with the
-// recorder's time.
+// pass reads the topic once. Unless whole is set, it stops when the measured window ends.
 func (r *run) pass(ctx context.Context, rec *recorder, ends map[int32]int64, whole bool) error {
 	limited := ctx
 	if !whole {
@@ -188,7 +187,7 @@ func (r *run) endToEnd(ctx context.Context) (report.Result, error) {
 	}
 	res.Reads = reads
 	if r.cfg.Workload == EndToEnd {
-		// What the workload is about stands in the result's own place.
+		// End-to-end latency is this workload's main result.
 		produce := res.Latency
 		reads.Latency, reads.LatencyOf, reads.Percentiles = nil, "", nil
 		res.Latency, res.LatencyOf, res.Percentiles, res.Acknowledged = latency, ofEndToEnd, percentilesOf(t.latency), &produce
@@ -209,8 +208,7 @@ func (r *run) follow(ctx context.Context, index int, tail *recorder, done <-chan
 	return v.finish()
 }
 
-// catchUp compares producers alone with producers beside a reader that is
-// behind.
+// catchUp compares produce latency without and with a lagging consumer.
 func (r *run) catchUp(ctx context.Context) (report.Result, error) {
 	if err := r.preload(ctx); err != nil {
 		return report.Result{}, err

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// diskSyncs returns how many blocks per second a disk makes durable, one after the other,
-// in a file that has its blocks already: what nobody can do faster who waits for each.
+// diskSyncs returns the rate of sequential one-block fsyncs to a preallocated file. It is the upper
+// bound for a writer that waits for each fsync.
 func diskSyncs(ctx context.Context, dir string, d time.Duration) (perSecond float64, err error) {
 	const block, blocks = 4 << 10, 1 << 10
 	f, err := os.CreateTemp(dir, "syncs-")

@@ -104,7 +104,7 @@ func loadJetStream(ctx context.Context, bin string, s *server, j job) (res repor
 	if err := load.Start(); err != nil {
 		return res, err
 	}
-	// It says when measuring begins and ends, and then what came of it.
+	// The generator prints a line when measuring begins, one when it ends, and then the result.
 	var cpu []time.Duration
 	last := ""
 	for lines := bufio.NewScanner(out); lines.Scan(); {

@@ -133,8 +133,8 @@ func brokersUp(ctx context.Context, addrs []string, e *encryption) error {
 	return err
 }
 
-// clusterID returns the argument that gives a new cluster its id. One word, because
-// an id may begin with a hyphen.
+// clusterID returns the argument that sets a new cluster's ID. It is one word, because an ID may
+// begin with a hyphen.
 func clusterID(id [16]byte) string {
 	return "--cluster-id=" + base64.RawURLEncoding.EncodeToString(id[:])
 }

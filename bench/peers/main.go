@@ -77,11 +77,11 @@ type server struct {
 	configs   []string // the files that its nodes were started with, if any
 	pids      func() []int
 	close     func() error
-	// encryption is how its clients connect; nil: openly.
+	// encryption is the clients' TLS setup; nil means plaintext.
 	encryption *encryption
 }
 
-// system is what is measured, in one size.
+// system is a product under test at one cluster size.
 type system struct {
 	name     string
 	software string
@@ -90,8 +90,8 @@ type system struct {
 	// unfair names what makes the comparison uneven.
 	unfair []string
 	start  func(ctx context.Context) (*server, error)
-	// keep leaves topics behind: Kafka frees their files a minute after it was told
-	// to delete them, and would be slow for seconds in the middle of another job.
+	// keep skips deleting topics. Kafka frees their files a minute after deletion, which would slow
+	// another job for seconds.
 	keep bool
 	// load runs a job; nil: over the Kafka protocol.
 	load func(ctx context.Context, s *server, j job) (report.Result, error)
@@ -100,17 +100,17 @@ type system struct {
 // job is a workload with all settings.
 type job struct {
 	name      string
-	nodes     []int // cluster sizes, separated by commas that it runs on
-	jetStream bool  // JetStream's load can do it, too
-	// share is the job's rate as a part of what the slowest system does in
-	// produce-16; 0: it has no rate, or one of its own.
+	nodes     []int // cluster sizes that it runs on
+	jetStream bool  // the JetStream load generator supports it
+	// share is the job's rate as a fraction of the slowest system's throughput in produce-16. 0
+	// means that the job has no rate or a fixed one.
 	share float64
 	cfg   bench.Config
-	// transactions is set if the records are written in some.
+	// transactions is set for transactional jobs.
 	transactions *transactions
 }
 
-// fullLoad is the job that tells what a system can do.
+// fullLoad is the job that measures maximum throughput.
 const fullLoad = "produce-16"
 
 // javaBatchBytes is the batch.size that Kafka's own producer ships with; its linger.ms
@@ -174,7 +174,7 @@ func run(ctx context.Context, o options) (err error) {
 	res := newResults(o, systems)
 	res.work = work
 	for round := range o.rounds {
-		// Neither a failure nor an interrupt throws away what was measured.
+		// Partial results are written even after a failure or an interrupt.
 		if err := errors.Join(res.round(ctx, systems, picked, round+1), res.write(o.out)); err != nil {
 			return err
 		}
@@ -183,7 +183,7 @@ func run(ctx context.Context, o options) (err error) {
 	return res.failed()
 }
 
-// choose returns the jobs and cluster sizes, separated by commas that the flags name.
+// choose returns the jobs and cluster sizes that the flags select.
 func (o *options) choose() ([]job, []int, error) {
 	all := jobs(*o)
 	if o.jobs != "" {
@@ -332,8 +332,7 @@ func (o *options) kafka(work, version string, sizes []int) []system {
 	return systems
 }
 
-// round runs all jobs on all systems. Those whose rate depends on what the
-// systems can do come last.
+// round runs all jobs on all systems. Jobs whose rate depends on measured throughput run last.
 func (r *results) round(ctx context.Context, systems []system, picked []job, round int) error {
 	r.Rounds = round
 	for _, atRate := range []bool{false, true} {
@@ -382,8 +381,8 @@ func (r *results) measure(ctx context.Context, s system, picked []job, round int
 	return nil
 }
 
-// settle ends what earlier work left to the machine, so that it is not done at the next
-// job's cost: what the page cache has is written, then given up, and the disk is quiet.
+// settle keeps earlier work from affecting the next job: it syncs and evicts the page cache and
+// waits for a quiet disk.
 func (r *results) settle(ctx context.Context) error {
 	if r.work == "" {
 		return nil
@@ -397,8 +396,8 @@ func (r *results) settle(ctx context.Context) error {
 	return err
 }
 
-// rehearse gives a system time to get as fast as it stays: a Java program compiles
-// what it does often, and was seen to need half a minute of it.
+// rehearse warms a system up under load. The JVM was seen to need half a minute for JIT
+// compilation.
 func (s *system) rehearse(ctx context.Context, srv *server, d time.Duration) error {
 	if d == 0 || s.load != nil {
 		return nil

@@ -17,8 +17,8 @@ import (
 // stopLimit is how long a peer may take to stop before it is killed.
 const stopLimit = 30 * time.Second
 
-// daemon is a process of a peer. It is a group of its own, so that Ctrl-C does
-// not reach it before this program stops it in order.
+// daemon is a process of Kafka or NATS. It has its own process group, so that Ctrl-C does not reach
+// it before this program stops it.
 type daemon struct {
 	cmd    *exec.Cmd
 	log    string
@@ -47,7 +47,7 @@ func startDaemon(dir, name string, args ...string) (*daemon, error) {
 
 func (d *daemon) pid() int { return d.cmd.Process.Pid }
 
-// stop ends the process, in order if it does so in time.
+// stop sends SIGTERM, and SIGKILL after stopLimit.
 func (d *daemon) stop() {
 	syscall.Kill(-d.pid(), syscall.SIGTERM) //nolint:errcheck // it may be gone
 	select {
@@ -58,7 +58,7 @@ func (d *daemon) stop() {
 	}
 }
 
-// ended returns why the process is gone, with the end of its log.
+// ended returns an error with the log tail of a process that has exited.
 func (d *daemon) ended() error {
 	raw, err := os.ReadFile(d.log)
 	if err != nil {

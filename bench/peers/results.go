@@ -26,7 +26,7 @@ type results struct {
 	Systems          []systemFacts `json:"systems"`
 	Runs             []runResult   `json:"runs"`
 
-	work string // has the servers' files, on the disk that is to be quiet before a job; empty: it need not be
+	work string // the servers' directory, whose disk must be quiet before a job; empty skips that
 }
 
 type systemFacts struct {
@@ -46,7 +46,7 @@ type runResult struct {
 	Nodes  int    `json:"nodes"`
 	Job    string `json:"job"`
 	Round  int    `json:"round"`
-	// Load is nil if the system has a load of its own.
+	// Load is nil if the system has its own load generator.
 	Load   *loadFacts     `json:"load,omitempty"`
 	Result *report.Result `json:"result,omitempty"`
 	Error  string         `json:"error,omitempty"`
@@ -137,8 +137,8 @@ func (r *results) write(dir string) error {
 	return os.WriteFile(base+".md", []byte(r.table()), 0o600)
 }
 
-// median returns the middle of a figure over the rounds, and whether there is
-// any. Of an even number it is the lower one.
+// median returns the median of a figure over the rounds, the lower one for an even count, and
+// whether any round has it.
 func (r *results) median(system string, nodes int, job string, figure func(*report.Result) float64) (float64, bool) {
 	var all []float64
 	for _, run := range r.Runs {
@@ -156,7 +156,8 @@ func (r *results) median(system string, nodes int, job string, figure func(*repo
 // figure is a row of the table.
 type figure struct {
 	name string
-	// better tells which one is; without, it is the same for all systems.
+	// better is the direction that counts as better; unset if the figure is the same for all
+	// systems.
 	better order
 	of     func(*report.Result) float64
 	text   func(float64) string
@@ -209,7 +210,7 @@ func ofTransactions(figure func(*report.Transactions, *report.Result) float64) f
 
 func hundredths(v float64) string { return fmt.Sprintf("%.2f", v) }
 
-// figuresOf are what the table has of each job: what the job is about.
+// figuresOf lists the table rows of each job.
 var figuresOf = map[string][]figure{
 	fullLoad:          {throughput, cost},
 	"produce-java":    {throughput, p99, cost},

@@ -20,8 +20,7 @@ import (
 	"chronik/bench"
 )
 
-// encryption is what both systems show to clients, and how those connect: TLS 1.3 with the same
-// certificate.
+// encryption is the TLS 1.3 setup of both systems and their clients, with one shared certificate.
 type encryption struct {
 	file   string // certificate and key as PEM
 	client *tls.Config
@@ -51,7 +50,7 @@ func encrypt(dir string) (*encryption, error) {
 	return e, os.WriteFile(e.file, append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), cert...), 0o600)
 }
 
-// reached has a job's clients encrypt, if anybody does.
+// reached configures a job's clients for TLS, if it is enabled.
 func (e *encryption) reached(c bench.Config) bench.Config {
 	if e != nil {
 		c.Client = []kgo.Opt{kgo.DialTLSConfig(e.client)}

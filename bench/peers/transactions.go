@@ -19,12 +19,12 @@ import (
 	"chronik/internal/machine"
 )
 
-// transactions are a load that an ordinary client writes in transactions.
+// transactions is a transactional workload on a general-purpose client.
 type transactions struct {
 	// partitions is how many partitions a transaction writes one record to.
 	partitions int
-	// length is that of transactions that are full of records instead. The same producer
-	// writes without transactions, too, in turn.
+	// length, if set, selects transactions of that duration at full throughput instead. They
+	// alternate with non-transactional writes.
 	length time.Duration
 }
 
@@ -141,7 +141,7 @@ func (r *transactional) promise(_ *kgo.Record, err error) {
 	}
 }
 
-// transaction has write produce records, and commits them.
+// transaction calls write in a transaction and commits it.
 func (r *transactional) transaction(ctx context.Context, cl *kgo.Client, write func()) error {
 	if err := cl.BeginTransaction(); err != nil {
 		return err

@@ -11,8 +11,8 @@ import (
 
 const (
 	dialTimeout = 10 * time.Second
-	// produceTimeout is what the broker is given for a request, answerTimeout how
-	// long it may be silent before the connection counts as lost.
+	// produceTimeout is the timeout in a produce request. answerTimeout is how long the broker may
+	// be silent before the connection counts as lost.
 	produceTimeout = 10 * time.Second
 	answerTimeout  = 20 * time.Second
 )
@@ -25,13 +25,13 @@ type conn struct {
 	nc   net.Conn
 	wake chan struct{} // tells the writer to look at ready
 
-	// Under p.mu: partitions that have something to send, the one that waits
-	// longest first. urgent tells that one of them need not wait for more.
+	// Guarded by p.mu. ready lists the partitions with data to send, longest waiting first. urgent
+	// is set if one of them must not linger.
 	ready  []int32
 	urgent bool
 
-	free       chan *request // as many as may be under way
-	sent       chan *request // wait for their answers, in order
+	free       chan *request // one for each request that may be in flight
+	sent       chan *request // awaiting responses, in order
 	unanswered *request      // what the reader waited for when it ended
 }
 
@@ -50,7 +50,7 @@ func newConn(p *Producer, addr string) *conn {
 func (c *conn) awake() {
 	select {
 	case c.wake <- struct{}{}:
-	default: // it will look anyway
+	default: // a wake-up is already pending
 	}
 }
 
@@ -73,7 +73,7 @@ func (c *conn) run(ctx context.Context) {
 	c.writeRequests(ctx)
 	fail()
 	reader.Wait()
-	c.p.drop(c) // first, so that nobody is sent here again
+	c.p.drop(c) // first, so that no partition is assigned to it again
 	c.unanswered.fail(c.p)
 	close(c.sent)
 	for r := range c.sent {
@@ -135,8 +135,8 @@ func (c *conn) gather(ctx context.Context, r *request) bool {
 	}
 }
 
-// take moves a batch of each partition that has one into the request. If they all
-// still wait for more records it takes none and returns for how long.
+// take moves one batch of each ready partition into the request. If all are still lingering, it
+// takes none and returns how long to wait.
 func (c *conn) take(r *request) (wait time.Duration) {
 	p := c.p
 	p.mu.Lock()

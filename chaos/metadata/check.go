@@ -67,8 +67,8 @@ func (s state) is(id [16]byte) bool {
 // searchLimit bounds the search for one topic's order.
 const searchLimit = 10 * time.Second
 
-// Check returns the topics whose answers no order of events explains, and the names
-// of those for which the search took too long to tell. No request may be under way.
+// Check returns a violation for each topic whose history is not linearizable, and the topics for
+// which the search timed out. No request may be in flight.
 func (l *Log) Check() (wrong []history.Violation, undecided []string) {
 	for _, name := range l.Topics() {
 		l.mu.Lock()
@@ -91,8 +91,7 @@ func (l *Log) Check() (wrong []history.Violation, undecided []string) {
 // shownMax bounds the operations that an explanation lists.
 const shownMax = 15
 
-// explain names the first answer that does not fit what was asked and answered by
-// then, and what that was.
+// explain describes the first response that contradicts the history, and the operations before it.
 func explain(ops []porcupine.Operation) string {
 	ends := make([]int64, 0, len(ops))
 	for _, op := range ops {
@@ -121,8 +120,8 @@ func explain(ops []porcupine.Operation) string {
 	return "no order of events explains the answers"
 }
 
-// until returns the operations as they were known at a time: what was not answered
-// yet is open, and what was not asked yet is not there.
+// until returns the history as known at a time: later responses are pending, and later requests are
+// omitted.
 func until(ops []porcupine.Operation, end int64) (out []porcupine.Operation) {
 	for _, op := range ops {
 		switch {

@@ -23,7 +23,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Action is what a cluster is asked about a topic.
+// Action is the kind of a topic request.
 type Action uint8
 
 // The actions.
@@ -34,13 +34,13 @@ const (
 	Describe
 )
 
-// Outcome is what a cluster answers.
+// Outcome is the kind of a response.
 type Outcome uint8
 
 // The outcomes.
 const (
-	Lost    Outcome = iota // no answer, or none that tells what has become of it
-	Done                   // it has happened; of Describe: the topic is there
+	Lost    Outcome = iota // no response, or one that leaves the outcome unknown
+	Done                   // success; for Describe, the topic exists
 	Exists                 // the topic to create is there
 	Missing                // there is no such topic
 	NotMore                // the topic has as many partitions, or more
@@ -49,8 +49,8 @@ const (
 // Answer is the answer to a request.
 type Answer struct {
 	Outcome Outcome
-	// ID tells a topic from an earlier one of the same name. Zero if the answer
-	// does not tell it.
+	// ID distinguishes a topic from an earlier one of the same name. It is zero if the response has
+	// none.
 	ID [16]byte
 	// Partitions of the topic, where the answer tells them.
 	Partitions int32
@@ -62,7 +62,7 @@ type request struct {
 	partitions int32
 }
 
-// Log is what a cluster was asked and answered. All methods are goroutine-safe.
+// Log records topic requests and responses. All methods are safe for concurrent use.
 type Log struct {
 	now func() int64 // nanoseconds since the log began
 
@@ -76,7 +76,7 @@ func NewLog() *Log {
 	return &Log{now: func() int64 { return int64(time.Since(began)) }, topics: make(map[string][]*porcupine.Operation)}
 }
 
-// never is when a request ends that has no answer.
+// never is the end time of a request without a response.
 const never = math.MaxInt64
 
 // Ask notes a request for a change that is about to be sent. The returned function
@@ -94,8 +94,8 @@ func (l *Log) Ask(topic string, a Action, partitions int32) (answered func(Answe
 	}
 }
 
-// Saw notes what a node has just told of a topic. It may have been true at any time
-// before, so only the first time that something is told says anything.
+// Saw records a Metadata response. It may describe any earlier state, so only the first occurrence
+// of a response adds information.
 func (l *Log) Saw(topic string, a Answer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -105,7 +105,7 @@ func (l *Log) Saw(topic string, a Answer) {
 	l.add(topic, request{action: Describe}, 0, l.now(), a)
 }
 
-// Settled notes what all nodes tell of a topic, now that they agree.
+// Settled records the final state of a topic, on which all nodes agree.
 func (l *Log) Settled(topic string, a Answer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

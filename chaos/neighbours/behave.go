@@ -12,13 +12,13 @@ import (
 	"chronik/protocol/batch"
 )
 
-// good is the topic of those that behave.
+// good is the topic of the well-behaved clients.
 const good = "good"
 
 // pace is the pause between two requests of a client that behaves.
 const pace = 50 * time.Millisecond
 
-// client is one that behaves: it asks for little, reads what it is told and waits for it.
+// client is a well-behaved client: it sends small requests and waits for each response.
 type client struct {
 	name string
 	// fresh has it open a connection for each request.
@@ -87,7 +87,7 @@ func commit(p *peer) error {
 	return answered(err, func() int16 { return resp.Topics[0].Partitions[0].ErrorCode })
 }
 
-// answered returns why a request was in vain.
+// answered returns the transport or Kafka error of a request.
 func answered(err error, code func() int16) error {
 	if err != nil {
 		return err
@@ -137,7 +137,7 @@ func (n *node) prepare(ctx context.Context) error {
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.Version, create.TimeoutMillis = 4, 30_000
 	create.Topics = []kmsg.CreateTopicsRequestTopic{newTopic(good, 1), newTopic(wide, widePartitions), newTopic("bombs", 1)}
-	// What is written in ten minutes is more than people's disks should have to take.
+	// Limit retention, so that a ten-minute run does not fill the disk.
 	for i, key := range []string{"retention.bytes", "segment.bytes"} {
 		c := kmsg.NewCreateTopicsRequestTopicConfig()
 		c.Name, c.Value = key, new(fmt.Sprint(64<<20>>i))

@@ -23,7 +23,7 @@ type CorruptionError struct {
 
 // Error implements error.
 func (e *CorruptionError) Error() string {
-	return fmt.Sprintf("checkpoint %s is damaged at byte %d: %v", e.Path, e.Offset, e.Err)
+	return fmt.Sprintf("checkpoint %s is corrupt at byte %d: %v", e.Path, e.Offset, e.Err)
 }
 
 // Unwrap returns the cause.

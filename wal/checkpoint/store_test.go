@@ -322,7 +322,7 @@ func TestReadErrorIsNotCorruption(t *testing.T) {
 func TestErrorsSayWhatAnOperatorNeeds(t *testing.T) {
 	cause := errors.New("cause")
 	for want, err := range map[string]error{
-		"checkpoint /d/1.full is damaged at byte 7: cause":                                             &CorruptionError{Path: "/d/1.full", Offset: 7, Err: cause},
+		"checkpoint /d/1.full is corrupt at byte 7: cause":                                             &CorruptionError{Path: "/d/1.full", Offset: 7, Err: cause},
 		"checkpoint /d/1.full may not be durable: cause":                                               &SyncError{Path: "/d/1.full", Err: cause},
 		"checkpoint /d/1.full has format version 2, this binary supports up to 1: use a newer chronik": &VersionError{Path: "/d/1.full", Version: 2, Supported: 1},
 	} {

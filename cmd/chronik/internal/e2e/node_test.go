@@ -344,7 +344,7 @@ func TestNodeRefusesDamagedCheckpoint(t *testing.T) {
 		require.NoError(t, os.WriteFile(files[0], damaged, 0o600))
 		r := runCommand(t, command(t, nil, "start", "--kafka-addr", "127.0.0.1:0", "--admin-addr", "127.0.0.1:0", "--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0", "--data-dir", dir), "")
 		r.fails(t, broker.ExitStorage, "storage failure: ")
-		require.Contains(t, r.err, files[0]+" is damaged")
+		require.Contains(t, r.err, files[0]+" is corrupt")
 		require.NotContains(t, r.err, "goroutine ")
 		require.Empty(t, r.out)
 		require.NoError(t, os.WriteFile(files[0], whole, 0o600))

@@ -24,7 +24,7 @@ func (b *Broker) serveAdmin() {
 	b.registerInfoMetrics()
 	routes := admin.Routes(admin.Options{
 		Ready: x.NotReady, Serving: x.NotServing, Degraded: b.degraded, Health: x.Unhealthy,
-		Gatherer: b.registry, Cluster: x.Cluster, Diagnosis: x.Diagnosis, Overview: x.Overview,
+		Gatherer: b.registry, Cluster: x.Cluster, Diagnosis: x.Diagnosis, PeerDiagnosis: x.PeerDiagnosis, Overview: x.Overview,
 		Change: b.node.Change, CanStop: b.node.CanStop, Chaos: b.chaosAgent, Topics: b.node.Integrity.Topics, Compare: b.node.Integrity.Compare,
 		Invite: b.invite, Rotation: b.rotationStatus, Policies: policyPort{b},
 	})

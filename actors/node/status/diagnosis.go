@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -36,6 +37,22 @@ func (x *Monitor) Diagnosis() (*adminapi.Diagnosis, error) {
 		d.Findings = append(d.Findings, f)
 	}
 	return d, nil
+}
+
+// PeerDiagnosis returns the findings of any node, for callers that cannot reach its admin API.
+func (x *Monitor) PeerDiagnosis(ctx context.Context, node int32) (*adminapi.Diagnosis, error) {
+	if d, err := x.Diagnosis(); err != nil || d.Node == node {
+		return d, err
+	}
+	broker := x.Image.Load().Broker(node)
+	if broker == nil {
+		return nil, adminapi.Refuse("there is no node %d", node)
+	}
+	o, err := x.askOutlook(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+	return o.Diagnosis, nil
 }
 
 // peers returns the other nodes.

@@ -42,6 +42,8 @@ type Options struct {
 	Chaos func() (Chaos, error)
 	// Diagnosis returns the findings for the node and the shards that it leads.
 	Diagnosis func() (*adminapi.Diagnosis, error)
+	// PeerDiagnosis requests the diagnosis of another node over the peer link.
+	PeerDiagnosis func(ctx context.Context, node int32) (*adminapi.Diagnosis, error)
 	// Overview returns the status, findings and load of the whole cluster.
 	Overview func(ctx context.Context) (*adminapi.Overview, error)
 	// Topics lists the topics.

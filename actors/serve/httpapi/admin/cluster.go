@@ -36,7 +36,15 @@ func (a api) canStop(r *http.Request) (*adminapi.StopCheck, error) {
 }
 
 func (a api) doctor(r *http.Request) (*adminapi.Diagnosis, error) {
-	d, err := a.opts.Diagnosis()
+	diagnose := a.opts.Diagnosis
+	if query := r.URL.Query(); query.Has("node") {
+		node, err := strconv.ParseInt(query.Get("node"), 10, 32)
+		if err != nil {
+			return nil, httpapi.Errorf(http.StatusBadRequest, "node must be a broker id")
+		}
+		diagnose = func() (*adminapi.Diagnosis, error) { return a.opts.PeerDiagnosis(r.Context(), int32(node)) }
+	}
+	d, err := diagnose()
 	if err != nil {
 		return nil, err
 	}

@@ -42,7 +42,9 @@ func (a api) monitoringRoutes() []httpapi.Route {
 		Summary: "Get the node's Prometheus metrics",
 	}, {
 		Method: get, Path: "/api/v1/doctor", Permission: httpapi.Describe, Handler: httpapi.JSON(a.doctor),
-		Summary: "Get the health findings of this node",
+		Summary: "Get the health findings of a node",
+		Params:  []httpapi.Param{{Name: "node", Type: "integer", Description: "Broker id. Default: the node that receives the request."}},
+		Errors:  map[int]string{409: "The node is unknown."},
 	}, {
 		Method: get, Path: "/api/v1/overview", Permission: httpapi.Describe, Handler: httpapi.JSON(a.overview),
 		Summary: "Get the cluster's status, findings, topic traffic and consumer lag",

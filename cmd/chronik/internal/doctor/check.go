@@ -124,6 +124,7 @@ func (f *doctorFlags) watchCheckups(cmd *cobra.Command) error {
 type answer struct {
 	addr string
 	peer *adminapi.Peer // nil if the address was given by the user
+	via  string         // a node that can relay the request to peer
 	d    *adminapi.Diagnosis
 	err  error
 }
@@ -144,10 +145,11 @@ func (f *doctorFlags) check(ctx context.Context) (*Checkup, error) {
 	}
 	f.askAll(ctx, given)
 	var reports []*adminapi.Diagnosis
+	var via string
 	peers := make(map[int32]adminapi.Peer)
 	for _, a := range given {
 		if a.err == nil {
-			reports = append(reports, a.d)
+			reports, via = append(reports, a.d), a.addr
 			for _, p := range a.d.Peers {
 				peers[p.ID] = p
 			}
@@ -161,7 +163,7 @@ func (f *doctorFlags) check(ctx context.Context) (*Checkup, error) {
 	}
 	var others []answer
 	for _, p := range peers {
-		others = append(others, answer{addr: p.AdminAddr, peer: &p})
+		others = append(others, answer{addr: p.AdminAddr, peer: &p, via: via})
 	}
 	f.askAll(ctx, others)
 	silent := &adminapi.Diagnosis{}
@@ -197,10 +199,22 @@ func (a *answer) ask(ctx context.Context, f *doctorFlags) {
 		return
 	}
 	a.d = new(adminapi.Diagnosis)
-	a.err = (&cli.AdminFlags{Addr: a.addr, Wait: checkWait, Access: f.Access, Plaintext: f.Plaintext}).Get(ctx, "/api/v1/doctor", a.d)
+	began := time.Now()
+	get := func(addr, query string) error {
+		return (&cli.AdminFlags{Addr: addr, Wait: checkWait, Access: f.Access, Plaintext: f.Plaintext}).Get(ctx, "/api/v1/doctor"+query, a.d)
+	}
+	a.err = get(a.addr, "")
 	if a.err == nil && a.peer != nil && a.d.Node != a.peer.ID {
 		a.err = fmt.Errorf("its admin address %s leads to %s: list the addresses of all nodes in --admin",
 			a.addr, doctor.Names{a.d.Node: a.d.Label}.Nodes(a.d.Node))
+	}
+	// A loopback address may be on another machine, unless it accepted the request and hung. An
+	// older relay ignores the query and reports on itself.
+	if a.err != nil && a.peer != nil && !cli.IsRemote(a.addr) && time.Since(began) < checkWait {
+		a.d = new(adminapi.Diagnosis)
+		if get(a.via, fmt.Sprint("?node=", a.peer.ID)) == nil && a.d.Node == a.peer.ID {
+			a.err = nil
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -161,4 +162,19 @@ func TestDoctorNamesTheCulprit(t *testing.T) {
 	require.Contains(t, find(adminapi.KindUnderReplicated, "shard").Problem, dead)
 	c.nodes[1].kill(t)
 	require.Contains(t, find(adminapi.KindLeaderless, "shard").Advice, "stop node "+c.nodes[0].ready["node_id"]+", run chronik doctor recover-shard --all --data-dir /")
+}
+
+// Goal: a healthy node whose admin API listens on another machine's loopback interface is no
+// finding, unless the first node cannot relay the request.
+func TestDoctorCheckRelaysToLoopbackPeers(t *testing.T) {
+	first := adminapi.Diagnosis{Node: 1, Peers: []adminapi.Peer{{ID: 2, AdminAddr: freeAddr(t)}}}
+	fakeAdmin(t, first, adminapi.Diagnosis{Node: 2})
+	require.Equal(t, []int32{1, 2}, into[doctor.Checkup](t, chronik(t, "", "doctor", "check", "--json")).Nodes)
+
+	for _, relayed := range []any{first, http.StatusServiceUnavailable} {
+		fakeAdmin(t, first, relayed)
+		r := chronik(t, "", "doctor", "check")
+		r.fails(t, cli.ExitFailure, "1 problem found")
+		require.Contains(t, r.out, "node 2")
+	}
 }

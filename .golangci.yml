@@ -85,7 +85,7 @@ linters:
             - { pkg: chronik/cmd, desc: "storage does not know the program above it" }
             - { pkg: net/http, desc: "no HTTP in storage" }
         cluster:
-          files: ["**/cluster/**", "!**/chaos/**", "!$test"]
+          files: ["**/cluster/**", "!**/chaos/**", "!**/cmd/**", "!$test"]
           deny:
             - { pkg: chronik/actors, desc: "state machines and Raft do not know the actors above them" }
             - { pkg: chronik/cmd, desc: "state machines and Raft do not know the program above them" }

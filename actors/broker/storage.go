@@ -139,7 +139,7 @@ func (s *storage) close() error {
 	return nil
 }
 
-var errHalted = errors.New("Raft halted after a storage failure")
+var errHalted = errors.New("replication halted after a storage failure")
 
 // closeRaft is the shutdown step that closes Raft and its log. A full disk is not a failure.
 func (b *Broker) closeRaft(context.Context) error {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"chronik/actors/node/core"
-
 	"chronik/actors/peers/wallclock"
 )
 

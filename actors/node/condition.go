@@ -4,9 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"chronik/actors/node/core"
-
 	"chronik/actors/control/leaders"
+	"chronik/actors/node/core"
 )
 
 // Each node publishes its condition, and leadership moves to healthy nodes (see leaders.Condition

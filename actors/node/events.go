@@ -4,15 +4,14 @@ import (
 	"context"
 	"sync"
 
-	"chronik/actors/node/core"
-	"chronik/actors/shards/replicas"
-
 	"chronik/actors/control/membership"
 	"chronik/actors/control/metadata"
 	"chronik/actors/events"
+	"chronik/actors/node/core"
 	"chronik/actors/runtime"
 	"chronik/actors/shards/checkpointer"
 	"chronik/actors/shards/commit"
+	"chronik/actors/shards/replicas"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/raft"
 )

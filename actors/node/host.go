@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 
-	"chronik/actors/node/core"
-
 	"chronik/actors/control/membership"
 	"chronik/actors/coordinators/host"
 	"chronik/actors/events"
+	"chronik/actors/node/core"
 	"chronik/actors/runtime"
 	"chronik/actors/shards/commit"
 	"chronik/actors/shards/mover"

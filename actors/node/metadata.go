@@ -3,11 +3,10 @@ package node
 import (
 	"encoding/binary"
 
-	"chronik/actors/node/core"
-
 	"chronik/actors/control/controller"
 	"chronik/actors/control/formation"
 	"chronik/actors/control/metadata"
+	"chronik/actors/node/core"
 	"chronik/actors/runtime"
 	"chronik/actors/shards/checkpointer"
 	"chronik/actors/shards/mover"

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"chronik/actors/node/core"
-
 	"chronik/cluster/metafsm"
 	"chronik/cluster/replica"
 )

@@ -6,10 +6,6 @@ import (
 
 	"chronik/actors/control/membership"
 	"chronik/actors/coordinators"
-	"chronik/actors/shards/mover"
-	"chronik/actors/shards/partition"
-	"chronik/actors/shards/retention"
-
 	"chronik/actors/health/doctor"
 	"chronik/actors/node/changes"
 	"chronik/actors/node/core"
@@ -18,6 +14,9 @@ import (
 	"chronik/actors/node/lifecycle"
 	"chronik/actors/node/status"
 	"chronik/actors/peers/discovery"
+	"chronik/actors/shards/mover"
+	"chronik/actors/shards/partition"
+	"chronik/actors/shards/retention"
 	"chronik/cluster/gossip"
 	"chronik/protocol/adminapi"
 )

@@ -561,7 +561,7 @@ func (r *runner) allReady(ctx context.Context) error {
 }
 
 // bugs are strings that must never appear in a node's log.
-var bugs = []string{`"message":"bug:`, "panic:", "DATA RACE", "fatal error:", "concurrent map", `"level":"fatal"`, `"level":"panic"`, "invariant violated"}
+var bugs = []string{`"message":"bug:`, "panic:", "DATA RACE", "fatal error:", "concurrent map", `"level":"fatal"`, `"level":"panic"`, "invariant: "}
 
 // scanLogs records a violation for each line of the nodes' log tails that contains one of bugs.
 func (r *runner) scanLogs() {

@@ -11,13 +11,12 @@ import (
 	"sync"
 	"time"
 
-	"chronik/protocol/adminapi"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/chaos/history"
+	"chronik/protocol/adminapi"
 )
 
 // change is an operator's request, such as draining a node. Like the command line, the run repeats

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"chronik/actors/control/metadata"
-
 	"chronik/actors/node/core"
 	"chronik/actors/shards/progress"
 	"chronik/cluster/metafsm"

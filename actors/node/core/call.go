@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"chronik/actors/runtime"
-
 	"github.com/vmihailenco/msgpack/v5"
+
+	"chronik/actors/runtime"
 )
 
 // AnswerTimeout bounds the wait for a peer when collecting the cluster's state.

@@ -9,11 +9,10 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"chronik/wal/partlog"
-
 	"chronik/actors/control/formation"
 	"chronik/actors/node/datadir"
 	"chronik/cluster/metafsm"
+	"chronik/wal/partlog"
 )
 
 // Self is what a node registers with its cluster.

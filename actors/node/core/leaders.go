@@ -7,7 +7,6 @@ import (
 
 	"chronik/actors/control/leaders"
 	"chronik/actors/shards/mover"
-
 	"chronik/cluster/metafsm"
 )
 

@@ -5,10 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"chronik/cluster/gossip"
-
 	"chronik/actors/control/controller"
 	"chronik/actors/runtime"
+	"chronik/cluster/gossip"
 	"chronik/cluster/metafsm"
 )
 

@@ -99,7 +99,7 @@ func (d *Dir) Join(names ...string) string { return filepath.Join(d.Path, filepa
 func InUse(fsys vfs.FS, dir string) error {
 	path := filepath.Join(dir, lockFile)
 	if _, err := fsys.Stat(path); err != nil {
-		return nil // it was never locked
+		return nil //nolint:nilerr // it was never locked
 	}
 	lock, err := fsys.Lock(path)
 	if errors.Is(err, vfs.ErrLocked) {

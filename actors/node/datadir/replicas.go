@@ -43,7 +43,7 @@ func (d *Dir) Discard(shardID, replicaID uint64, returns bool) error {
 func (d *Dir) Inherit(shardID, replicaID uint64) error {
 	dir, aside := replica.Dir(d.Replicas(), shardID, replicaID), d.asidePath(shardID)
 	if _, err := d.FS.Stat(aside); err != nil {
-		return nil // usually there are none
+		return nil //nolint:nilerr // usually there are none
 	}
 	if _, err := d.FS.Stat(dir); err == nil {
 		return d.FS.RemoveAll(aside)

@@ -6,11 +6,10 @@ import (
 	"fmt"
 	"slices"
 
-	"chronik/actors/node/core"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"chronik/actors/control/formation"
+	"chronik/actors/node/core"
 	"chronik/actors/runtime"
 	"chronik/cluster/metafsm"
 )

@@ -4,16 +4,14 @@ import (
 	"context"
 	"testing"
 
-	"chronik/cluster/placement"
-
-	"chronik/actors/node/core"
-
 	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
 	"github.com/vmihailenco/msgpack/v5"
 
 	"chronik/actors/control/formation"
+	"chronik/actors/node/core"
 	"chronik/actors/runtime"
+	"chronik/cluster/placement"
 )
 
 // silentPeers answer nothing until the test ends.

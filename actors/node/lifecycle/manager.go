@@ -8,13 +8,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"chronik/cluster/placement"
-	"chronik/cluster/replica"
-
 	"chronik/actors/node/core"
 	"chronik/actors/node/datadir"
 	"chronik/cluster/metafsm"
+	"chronik/cluster/placement"
 	"chronik/cluster/raft"
+	"chronik/cluster/replica"
 	"chronik/wal"
 	"chronik/wal/vfs"
 )

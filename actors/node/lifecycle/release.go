@@ -6,9 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"chronik/actors/node/core"
-
 	"chronik/actors/control/membership"
+	"chronik/actors/node/core"
 	"chronik/actors/node/datadir"
 	"chronik/actors/peers/discovery"
 	"chronik/cluster/gossip"

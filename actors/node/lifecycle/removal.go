@@ -93,7 +93,7 @@ func (l *Manager) askRemovedAt(ctx context.Context, peer string) error {
 	var resp removedResponse
 	switch err := l.Call(ctx, peer, methodRemoved, req, &resp); {
 	case err != nil:
-		return nil // no response is no evidence of removal
+		return nil //nolint:nilerr // no response is no evidence of removal
 	case resp.Removed:
 		return core.ErrRemoved
 	case resp.Superseded:

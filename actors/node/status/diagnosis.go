@@ -9,9 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"chronik/actors/node/core"
-
 	"chronik/actors/health/doctor"
+	"chronik/actors/node/core"
 	"chronik/actors/serve/handlers"
 	"chronik/cluster/metafsm"
 	"chronik/protocol/adminapi"

@@ -6,9 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"chronik/actors/node/core"
-
 	"chronik/actors/health/doctor"
+	"chronik/actors/node/core"
 	"chronik/cluster/groupfsm"
 	"chronik/cluster/metafsm"
 )

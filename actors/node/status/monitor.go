@@ -8,19 +8,18 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"chronik/actors/control/leaders"
+	"chronik/actors/health/doctor"
+	"chronik/actors/node/core"
 	"chronik/actors/runtime"
 	"chronik/actors/shards/partition"
 	"chronik/actors/shards/progress"
 	"chronik/actors/shards/retention"
-	"chronik/cluster/placement"
-
-	"github.com/prometheus/client_golang/prometheus"
-
-	"chronik/actors/health/doctor"
-	"chronik/actors/node/core"
 	"chronik/cluster/groupfsm"
 	"chronik/cluster/metafsm"
+	"chronik/cluster/placement"
 	"chronik/protocol/adminapi"
 )
 

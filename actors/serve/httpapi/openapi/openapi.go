@@ -153,10 +153,11 @@ func operation(rt *httpapi.Route, s *schemas) object {
 
 // operationID returns a name such as getClusterCanStop.
 func operationID(rt *httpapi.Route) string {
-	id := strings.ToLower(rt.Method)
+	words := []string{strings.ToLower(rt.Method)}
 	for word := range strings.FieldsFuncSeq(strings.TrimPrefix(Path(rt), "/api/v1"), func(r rune) bool { return strings.ContainsRune("/-{}", r) }) {
-		id += capitalize(word)
+		words = append(words, capitalize(word))
 	}
+	id := strings.Join(words, "")
 	if Path(rt) == "/" {
 		id += "Root"
 	}

@@ -108,7 +108,7 @@ func WritePrivate(path string, content []byte, check func(temp string) error) er
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name())
+	defer os.Remove(f.Name()) //nolint:errcheck // after the rename there is nothing to remove
 	_, err = f.Write(content)
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil && check != nil {
 		err = check(f.Name())

@@ -20,6 +20,7 @@ import (
 	"chronik/protocol/adminapi"
 )
 
+// Defaults for the admin API.
 const (
 	DefaultAdmin     = "127.0.0.1:9644"
 	DefaultAdminPort = "9644"

@@ -27,6 +27,7 @@ func (f *YesFlag) ConfirmDelete(cmd *cobra.Command, what, all string) error {
 // act holds the verb forms of an action that needs confirmation.
 type act struct{ question, doing, done string }
 
+// The actions that need confirmation.
 var (
 	deletion = act{"Delete", "deleting", "deleted"}
 	Aborting = act{"Abort", "aborting", "aborted"}

@@ -18,6 +18,7 @@ import (
 	"chronik/protocol/text"
 )
 
+// Defaults for Kafka connections.
 const (
 	DefaultBootstrap = "127.0.0.1:9092"
 	DefaultPort      = "9092"

@@ -44,8 +44,9 @@ consumer groups, clocks, certificates, and conflicting or insecure settings.
 The exit code is 0 if there are no findings, and 1 otherwise. With --watch it is 1 if
 there was a finding at any time.
 
-The other nodes are discovered through the node at --admin. If their advertised admin
-addresses are unreachable from here, list all nodes in --admin, separated by commas.
+The other nodes are discovered through the node at --admin, which relays the request to
+those whose admin API listens on loopback. If other admin addresses are unreachable from
+here, list all nodes in --admin, separated by commas.
 
 --json prints an object with nodes (those that responded) and findings: kind, subject,
 nodes, since, problem, advice, shard, topics, groups and, for a stuck actor, actor

@@ -3,6 +3,7 @@ package start
 import (
 	_ "embed"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -64,7 +65,7 @@ client. All other broker configurations that DescribeConfigs reports are read-on
 
 func defaultText(row *setting, f *pflag.Flag) string {
 	const day = 24 * time.Hour
-	switch d, _ := row.value().Interface().(time.Duration); {
+	switch d, _ := reflect.TypeAssert[time.Duration](row.value()); {
 	case row.auto != "":
 		return prose(row.auto)
 	case d > 0 && d%day == 0:

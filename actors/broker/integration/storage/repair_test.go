@@ -122,7 +122,7 @@ func TestDamageWithoutASoundReplicaStaysOffline(t *testing.T) {
 		require.Contains(t, brokertest.AwaitReady(t, c.Nodes[i]), "partition t-0: partlog:")
 	}
 	brokertest.Eventually(t, func() bool {
-		return strings.Contains(brokertest.Get(t, c.Nodes[0], "/api/v1/cluster"), "as are others on all other nodes")
+		return strings.Contains(brokertest.Get(t, c.Nodes[0], "/api/v1/cluster"), "no other replica of the shard is fully intact")
 	})
 	cl, err := brokertest.NewClient(c.Seeds())
 	require.NoError(t, err)

@@ -79,7 +79,7 @@ func New(ports core.Ports, s Settings) *Node {
 	n.Monitor = status.New(status.Deps{
 		Identity: &n.Identity, Scheduler: &n.Scheduler, RunState: &n.RunState, Network: &n.Network, Store: &n.Store, MetaClient: &n.MetaClient,
 		Actors: &n.Actors, Replication: n, Shards: &n.Shards, Leaders: &n.Leaders, Table: &n.Table, Stalls: &n.stalls,
-		Groups: n.Coordinators.Groups, Metrics: ports.Metrics, Predecessor: n.Lifecycle.Predecessor,
+		Groups: n.Coordinators.Groups, IsCoordinator: n.Coordinators.HasClass, Metrics: ports.Metrics, Predecessor: n.Lifecycle.Predecessor,
 	}, s.Facts)
 	o.OnDamage, o.OnImage = n.Integrity.Damaged, n.Lifecycle.ImageChanged
 	o.Metadata.Leaderless, o.Membership.Parting = n.Lifecycle.CheckRemoval, n.Lifecycle.IsParting

@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -106,6 +107,11 @@ func (n *Node) Name(id [16]byte) (string, bool) {
 // Host holds a node's coordinators, one Set per kind. Its methods pass the node's events to every
 // kind and do not block.
 type Host []*Set
+
+// HasClass reports whether class is the actor class of one of the kinds.
+func (h Host) HasClass(class string) bool {
+	return slices.ContainsFunc(h, func(s *Set) bool { return s.Kind.Class == class })
+}
 
 // Start starts every kind. It is called before the first shard is hosted.
 func (h Host) Start(node *Node) error {

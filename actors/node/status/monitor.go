@@ -62,6 +62,8 @@ type Deps struct {
 	Stalls  *retention.Stalls
 	Groups  interface{ Refs() []*runtime.Ref }
 	Metrics prometheus.Registerer
+	// IsCoordinator reports whether an actor class is that of a kind of coordinator.
+	IsCoordinator func(class string) bool
 	// Predecessor returns the previous incarnation that the node has yet to replace, or nil.
 	Predecessor func(*metafsm.Image) *metafsm.Broker
 }

@@ -120,12 +120,12 @@ func (g *givenUp) all() []string {
 }
 
 // ActorGaveUp is called on the worker of an actor that failed repeatedly. If the actor serves one
-// partition, group or peer, the node continues and /ready reports it: the cause could follow a
-// failover and stop the next node too. Any other actor is essential, so the node exits and other
-// replicas take over.
+// partition or peer, as a coordinator of any kind does, the node continues and /ready reports it:
+// the cause could follow a failover and stop the next node too. Any other actor is essential, so
+// the node exits and other replicas take over.
 func (x *Monitor) ActorGaveUp(ref *runtime.Ref, err error) {
-	switch ref.Class() {
-	case "partition", "coordinator", "link":
+	switch class := ref.Class(); {
+	case class == "partition", class == "link", x.IsCoordinator(class):
 		x.givenUp.add(err.Error())
 	default:
 		x.End(fmt.Errorf("%w: %w", ErrActorGaveUp, err))

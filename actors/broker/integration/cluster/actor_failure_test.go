@@ -34,9 +34,11 @@ func TestActorThatGivesUpIsVisible(t *testing.T) {
 		ref.Send(struct{}{})
 		<-ref.Done()
 	}
-	fail("link/a/b")
-	require.Contains(t, brokertest.AwaitReady(t, b), "actor link/a/b stopped permanently after 1 failures: ")
-	require.Empty(t, b.Fatal())
+	for _, name := range []string{"link/a/b", "coordinator/99", "transactions/99"} {
+		fail(name)
+		require.Contains(t, brokertest.AwaitReady(t, b), "actor "+name+" stopped permanently after 1 failures: ")
+		require.Empty(t, b.Fatal(), name)
+	}
 	fail("commit/99.1")
 	select {
 	case err := <-b.Fatal():

@@ -31,7 +31,7 @@ const (
 	CompressionZstd
 )
 
-// TimestampType says who sets the time of a record (KIP-32).
+// TimestampType selects whether the producer or the broker sets a record's timestamp (KIP-32).
 type TimestampType uint8
 
 // The values of message.timestamp.type.

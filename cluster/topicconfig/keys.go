@@ -33,7 +33,7 @@ func (h Honour) String() string {
 	case ByCompaction:
 		return "applied by the log cleaner"
 	case Inherent:
-		return "always met by design"
+		return "every accepted value is satisfied by design"
 	case ByMoves:
 		return "applied to partition moves"
 	case NoEffect:

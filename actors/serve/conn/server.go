@@ -247,7 +247,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	}
 	m := &Metrics{
 		opened:     counter("opened_total", "Client connections accepted."),
-		refused:    counter("refused_total", "Client connections refused because too many were open."),
+		refused:    counter("refused_total", "Client connections rejected because too many were open."),
 		crowdedOut: counter("crowded_out_total", "Client connections evicted to free memory or a connection slot."),
 		unwanted:   counter("failed_logins_total", "Client connections closed because authentication failed."),
 		violations: counter("protocol_violations_total", "Client connections closed for violating the protocol."),

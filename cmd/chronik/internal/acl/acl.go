@@ -22,8 +22,9 @@ import (
 func Command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "acl", Short: "Manage ACLs and the access policy", GroupID: cli.GroupClient,
-		Long: `Manage ACLs. A cluster enforces them if it was secured with --secure or a bundle, or if
-a node runs with --super-users; 'chronik acl policy' shows it. Super users may do
+		Long: `Manage ACLs. A cluster enforces them if it was secured with --secure or a bundle, if a
+node runs with --super-users, or after 'chronik acl policy set --enforce'. Run
+'chronik acl policy' to see whether yours does. Super users may do
 everything. Any other principal may do what an ACL allows and none denies.
 
 A resource is topic:NAME, group:NAME, transaction:ID or cluster. An asterisk after a
@@ -79,7 +80,7 @@ func newAdd() *cobra.Command {
 	f := aclFlags{}
 	cmd := &cobra.Command{
 		Use: "add USER OPERATION[,...] RESOURCE...", Short: "Add ACLs that allow or deny operations", Args: cli.Args(cobra.MinimumNArgs(3)),
-		Long: `Allow a user operations on resources: read, write, create, delete, alter, describe,
+		Long: `Grant a user operations on resources: read, write, create, delete, alter, describe,
 describe-configs, alter-configs, cluster-action, idempotent-write, or all. Read, write,
 delete and alter each imply describe. A consumer needs read on its topics and its
 group, a producer write on its topics, and on transaction:ID if it uses transactions.

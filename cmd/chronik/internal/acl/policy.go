@@ -21,8 +21,8 @@ func newPolicy() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "policy", Short: "Show or change the cluster's access policy", Args: cli.NoSubcommand,
 		Long: `Show the access policy that all nodes apply: whether ACLs are enforced, the super users,
-and what holds for resources without any ACL. It results from the flags of all nodes and
-from the overrides of 'chronik acl policy set'. The command uses the admin API.
+and whether resources without any ACL are open to everyone. It combines the flags of all
+nodes with the overrides of 'chronik acl policy set'. The command uses the admin API.
 
 ` + policyJSONHelp,
 		Example: "  chronik acl policy\n  chronik acl policy set --add-super-user User:ops",
@@ -78,8 +78,8 @@ ALTER on the cluster and feature level 4.
 	}
 	f.Add(cmd, "print the resulting policy as JSON")
 	fl := cmd.Flags()
-	fl.BoolVar(&enforce, "enforce", false, "enforce ACLs on all listeners, which ends the exemption of a migration; =false allows every client everything")
-	fl.BoolVar(&allow, "allow-everyone-if-no-acl-found", false, "allow every principal everything on resources without any ACL; =false denies it")
+	fl.BoolVar(&enforce, "enforce", false, "enforce ACLs on all listeners, including plaintext migration listeners; =false gives every client full access")
+	fl.BoolVar(&allow, "allow-everyone-if-no-acl-found", false, "give every principal full access to resources without any ACL; =false denies it")
 	fl.StringArrayVar(&change.AddSuperUsers, "add-super-user", nil, "`principal` to make a super user; can be repeated")
 	fl.StringArrayVar(&change.RemoveSuperUsers, "remove-super-user", nil, "`principal` to remove from the super users; can be repeated")
 	fl.BoolVar(&change.Reset, "reset", false, "discard all earlier changes, so that the nodes' flags define the policy again")

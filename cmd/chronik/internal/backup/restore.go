@@ -24,8 +24,8 @@ configurations and records, and the offsets of consumer groups. All files are
 verified first; nothing is written if one is corrupt.
 
 A restore of all topics includes users and ACLs (see 'chronik acl'). Existing users
-keep their passwords, and ACLs are added to the existing ones. Other users need a
-cluster that was started with the bundle of the original one.
+keep their passwords, and ACLs are added to the existing ones. Missing users are
+created only in the original cluster, or in one that has the same bundle.
 
 The topics must not exist. They get new IDs and the cluster's default replication
 factor. Records keep their order, keys, headers and timestamps, but are numbered

@@ -325,7 +325,7 @@ func newChaosShrink() *cobra.Command {
 	var tries int
 	cmd := &cobra.Command{
 		Use: "shrink SCENARIO", Short: "Reduce a failing run to the faults that cause the failure", GroupID: groupRuns,
-		Long: `Repeat a failing run with ever fewer faults while it still fails, then print the
+		Long: `Remove faults from a failing run for as long as it still fails, then print the
 command for the smallest failing run. Runs also depend on timing, so a set of faults
 counts as harmless only after it has passed --tries times.`,
 		Example: `  chronik chaos shrink leader-killed --seed 7 --tries 3`,

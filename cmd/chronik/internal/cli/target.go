@@ -21,8 +21,8 @@ const TargetHelp = `The first of these that names a cluster decides which cluste
   4. the profile selected with 'chronik profile use'
   5. ` + DefaultBootstrap + ` for Kafka and ` + DefaultAdmin + ` for the admin API
 
-A file that the command line or the environment names always supplies the TLS and SASL
-settings. The selected profile supplies them only for addresses that it lists.
+TLS and SASL settings always come from a file that you name in a flag or an environment
+variable. The selected profile supplies them only for the addresses that it lists.
 
 If a file lists brokers but no admin API (` + access.AdminServers + `), a command tries
 CHRONIK_ADMIN or port ` + DefaultAdminPort + `, and fails if that node belongs to another cluster.`
@@ -105,7 +105,8 @@ func chooseTarget(a api, flag string, file settingsFile) (target, error) {
 		t.addresses, t.source = a.fromEnvironment(), a.variable
 	}
 	if t.addresses != "" {
-		// Nobody asked for the selected profile here, so its credentials go only to its own addresses.
+		// The user did not name the selected profile for this command, so its credentials go only
+		// to its own addresses.
 		if file.origin == selected && (file.Settings[a.key] == "" || !file.lists(a, t.addresses)) {
 			t.file = settingsFile{}
 		}

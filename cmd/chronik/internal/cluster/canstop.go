@@ -26,9 +26,9 @@ func newClusterCanStop() *cobra.Command {
 name; the default is the node at --admin. The exit code is 0 if the node can be
 stopped, and 1 if it cannot or if that is unknown; the error says why.
 
-A voter counts only if its node serves, it is intact, and it acknowledges during the
-check everything that its leader held when the check began. The check reserves
-nothing, so stop one node at a time.
+A voter counts only if its node is serving and its replica is intact. It must also
+acknowledge every entry that its leader held when the check began. The check takes no
+lock, so stop one node at a time.
 
 A shard with a single replica goes offline with its node, and so does a cluster of one
 node: the check fails unless --allow-single-replica is given. In a cluster of two it

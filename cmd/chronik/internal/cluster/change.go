@@ -126,8 +126,8 @@ func newClusterRebalance() *cobra.Command {
 		Long: `Spread leaders, replicas and bytes evenly over the nodes, for example after one has
 joined:
 
-  - Preferred leaders are reassigned where a node has two more than another eligible node,
-    and leadership moves to the preferred leaders.
+  - If a node is the preferred leader of two more shards than another eligible node,
+    preferred leaders are reassigned. Leadership then moves to the preferred leaders.
   - Replicas move to nodes that have fewer, a few at a time, limited by the nodes'
     --snapshot-bytes-per-second.
   - Partitions move between shards online, limited by --move-bytes-per-second, until each

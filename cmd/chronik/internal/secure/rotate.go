@@ -24,8 +24,8 @@ cluster serves. If a node was compromised, remove it first with 'chronik cluster
 
 The command writes the successor of --bundle and its client files to --dir, prints the
 steps, and waits until all nodes have finished. It sends no secret to the nodes: you
-deliver the new bundle to each of them. They begin when they have it, and change to the
-new CA when the last one has it, whether or not this command runs. Run it again with
+deliver the new bundle to each of them. Once all nodes have it, they switch to the new
+CA, whether or not this command is still running. Run it again with
 the same --dir to continue waiting.
 
 The cluster needs feature level 4. Certificates and keys that a node's flags name are not

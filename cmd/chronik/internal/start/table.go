@@ -45,7 +45,7 @@ func (s *settings) rows() []setting { //nolint:funlen // a table
 		{name: "listeners", subject: "Kafka listener", field: &s.listeners, kafka: "listeners", help: "named listeners for Kafka clients as `NAME://HOST:PORT,...` in place of --kafka-addr"},
 		{name: "advertised-listeners", subject: "Kafka listener", field: &s.advertisedListeners, kafka: "advertised.listeners", help: "addresses advertised to the clients of --listeners as `NAME://HOST:PORT,...`"},
 		{name: "listener-protocols", subject: "Kafka listener", field: &s.listenerProtocols, kafka: "listener.security.protocol.map", help: "`NAME:PROTOCOL,...` for listeners that are not named after their protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"},
-		{name: "replica-selector", subject: "Kafka listener", field: &c.ReplicaSelector, kafka: "replica.selector.class", help: "`policy` for consumers that set client.rack: rack-aware reads from an in-sync replica in that rack, leader from the leader"},
+		{name: "replica-selector", subject: "Kafka listener", field: &c.ReplicaSelector, kafka: "replica.selector.class", help: "`policy` for consumers that set client.rack: 'rack-aware' reads from an in-sync replica in that rack; 'leader' always reads from the leader"},
 
 		{name: "join", subject: "Cluster", field: &c.Join, kafka: "controller.quorum.bootstrap.servers controller.quorum.voters", help: "gossip `addresses` of nodes to join, separated by commas"},
 		{name: "expect", subject: "Cluster", field: &c.Expect, help: "form a new cluster once `N` new nodes have found each other: 1, 3 or 5", auto: "1; with --join, only join an existing cluster"},

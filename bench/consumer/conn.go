@@ -90,7 +90,7 @@ func (c *conn) hand(a Answer) error {
 	return c.cfg.Fetched(a)
 }
 
-// request asks for what comes next.
+// request sends the next fetch.
 func (c *conn) request(correlation int32) error {
 	req := kmsg.NewFetchRequest()
 	req.Version, req.SessionID, req.SessionEpoch = fetchVersion, c.session, c.epoch

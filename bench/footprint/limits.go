@@ -58,7 +58,7 @@ func (fs figures) missed() error {
 	return errors.New("above the limit: " + strings.Join(all, "; "))
 }
 
-// table writes the figures for people to read.
+// table writes the figures as a human-readable table.
 func (fs figures) table(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "what\tmeasured\tlimit")

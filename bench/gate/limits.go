@@ -18,7 +18,7 @@ var (
 	byteLimit = limit{share: 0.10, amount: 64}
 )
 
-// exceeded tells if a figure grew by more than the limit.
+// exceeded reports whether a figure grew by more than the limit.
 func (l limit) exceeded(before, after float64) bool {
 	return after > before*(1+l.share)+l.amount
 }

@@ -128,7 +128,7 @@ func gated(ctx context.Context, dir string) ([]string, error) {
 	return slices.Compact(packages), nil
 }
 
-// same tells if a package's test binary is the same in both trees.
+// same reports whether a package's test binary is the same in both trees.
 func same(pkg string, a, b *tree) (bool, error) {
 	x, err := os.ReadFile(a.binary(pkg))
 	if err != nil {

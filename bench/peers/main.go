@@ -257,7 +257,7 @@ func (o *options) fetch(ctx context.Context, work string, sizes []int) ([]system
 			systems = append(systems, system{
 				name: "jetstream", software: "NATS JetStream " + version, nodes: n, settings: map[string]string{"sync_interval": "always", "replicas": fmt.Sprint(n)},
 				unfair: []string{
-					"a stream stands for a partition; the load is a program with JetStream's own client, which publishes asynchronously with as many messages under way",
+					"a stream stands for a partition; the load generator uses JetStream's own client and publishes asynchronously with the same number of messages in flight",
 					"each message is published and acknowledged alone, as is usual with JetStream; its atomic and fast batches, which the application has to form, are not used, while Kafka's clients form batches by themselves",
 				},
 				start: func(ctx context.Context) (*server, error) { return startJetStream(ctx, work, work, n) },

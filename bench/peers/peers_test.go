@@ -162,7 +162,7 @@ func TestTableOfEachJob(t *testing.T) {
 	require.NoError(t, r.round(t.Context(), systems, picked, 1))
 	table := r.table()
 	for _, row := range []string{
-		"| 1 | catch-up | records/s read by who is behind | 10,000 | 5,000 (2.00) |",
+		"| 1 | catch-up | records/s read by lagging consumers | 10,000 | 5,000 (2.00) |",
 		"| 1 | catch-up | producers' p99 meanwhile, times that before | 4.00 | 8.00 (2.00) |",
 		"| 1 | end-to-end | records/s, the same for all | 1,000 | 500 |",
 		"| 1 | end-to-end | p50 ms | 1000 | 2000 (2.00) |",

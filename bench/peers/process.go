@@ -123,7 +123,7 @@ func (ds *daemons) await(ctx context.Context, ready func(context.Context) error)
 	}
 }
 
-// freePorts returns addresses on loopback that nobody listens at.
+// freePorts returns unused loopback addresses.
 func freePorts(n int) ([]string, error) {
 	var addrs []string
 	for range n {

@@ -182,7 +182,7 @@ var (
 		}
 		return r.Server.CPUPerMillion
 	}, hundredths}
-	readBehind = figure{"records/s read by who is behind", more, func(r *report.Result) float64 {
+	readBehind = figure{"records/s read by lagging consumers", more, func(r *report.Result) float64 {
 		if r.Reads == nil {
 			return 0
 		}
@@ -233,7 +233,7 @@ var figuresOf = map[string][]figure{
 func (r *results) table() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Medians of %d round(s), %g s each after %g s of warm-up, the first one after %g s at full load; %d cores shared by servers and load, load average before: %s. ", r.Rounds, r.DurationSeconds, r.WarmUpSeconds, r.RehearsalSeconds, r.Machine.Cores, r.Machine.Load)
-	b.WriteString("In parentheses: how many times better Chronik is; *failed*: also if a rate was not reached. *server s/M* is processor time of all nodes for a million records. ")
+	b.WriteString("In parentheses: how many times better Chronik is; *failed*: also if a rate was not reached. *server s/M* is the CPU time of all nodes per million records. ")
 	fmt.Fprintf(&b, "If %s was run, produce-at-rate and end-to-end have a half and a fifth of what the slowest system did in it.\n\n| nodes | workload | |", fullLoad)
 	var names []string
 	for _, s := range r.Systems {

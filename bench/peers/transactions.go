@@ -74,7 +74,7 @@ func (t transactions) run(ctx context.Context, cfg bench.Config, disk string) (r
 	res.RecordsPerSecond, res.Transactions.PerSecond = float64(res.Records)/res.Seconds, float64(res.Transactions.Committed)/res.Seconds
 	res.Bytes = res.Records * int64(len(r.value))
 	res.MBPerSecond = float64(res.Bytes) / 1e6 / res.Seconds
-	res.LatencyOf, res.Latency = "from the begin of a transaction to the answer to its commit", latencyOf(r.took)
+	res.LatencyOf, res.Latency = "from the start of a transaction to its commit response", latencyOf(r.took)
 	res.Verified, err = r.verify(ctx)
 	return res, err
 }

@@ -20,7 +20,7 @@ const (
 // decadesMax is the longest logarithmic axis; smaller values stand at its start.
 const decadesMax = 1e9
 
-// colours can be told apart with colour-blind eyes (Okabe and Ito).
+// colours is a palette that is safe for colour-blind readers (Okabe and Ito).
 var colours = []string{"#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#8a6d3b", "#666666"}
 
 func colour(i int) string { return colours[i%len(colours)] }

@@ -27,7 +27,7 @@ func (r *Report) Rows() [][]string {
 	return rows
 }
 
-// Remarks are what the rows do not say, one sentence each.
+// Remarks returns the notes that accompany the table, one sentence each.
 func (r *Report) Remarks() []string {
 	var out []string
 	seen := make(map[string]bool)

@@ -122,7 +122,7 @@ func (n *Network) AddHost(i int) (string, error) {
 	return n.address(i), nil
 }
 
-// up gives a device its address and starts it; in says in which namespace it is.
+// up assigns a device its address and brings it up; in selects its namespace.
 func (n *Network) up(device string, port byte, in ...string) error {
 	return errors.Join(
 		n.ip(append(in, "addr", "add", fmt.Sprintf("%s.%d/24", n.subnet, port), "dev", device)...),

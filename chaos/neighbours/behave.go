@@ -95,7 +95,7 @@ func answered(err error, code func() int16) error {
 	return kerr.ErrorForCode(code())
 }
 
-// run asks until ctx ends and returns the longest wait.
+// run sends requests until ctx is done and returns the longest wait.
 func (c *client) run(ctx context.Context, n *node) (longest time.Duration, err error) {
 	var p *peer
 	defer func() {

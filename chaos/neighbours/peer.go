@@ -52,7 +52,7 @@ func (p *peer) send(req kmsg.Request) error {
 	return err
 }
 
-// ask sends a request and returns its answer.
+// ask sends a request and returns its response.
 func ask[R kmsg.Response](p *peer, req kmsg.Request) (resp R, err error) {
 	if err := p.send(req); err != nil {
 		return resp, err

@@ -27,7 +27,7 @@ func produceOf(topic string, records []byte) *kmsg.ProduceRequest {
 	return req
 }
 
-// fetchOf asks for the records of some partitions from the beginning on.
+// fetchOf builds a request that fetches some partitions from their beginning.
 func fetchOf(topic string, partitions int32, wait time.Duration) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = 4, int32(wait.Milliseconds()), 1, 1<<20

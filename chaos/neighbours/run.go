@@ -23,7 +23,7 @@ type Options struct {
 	For time.Duration
 	// Settle is how long the node may take afterwards to release their resources.
 	Settle time.Duration
-	// Log is told what happens; it may be nil.
+	// Log receives progress messages; it may be nil.
 	Log func(format string, args ...any)
 }
 

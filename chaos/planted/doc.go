@@ -1,8 +1,9 @@
-// Package planted shows that the tests bite. Its tests are a list of small bugs, as people make
-// them: off by one, a forgotten field, an error that is answered as success. None of them is in
-// the product's code: each is a text that is replaced while one test is built, and this test has
-// to fail. Those that only whole clusters show are built all at once, and switched on one by one.
+// Package planted holds the mutation tests, which show that the test suite catches bugs. Each
+// mutation is a small, realistic bug: an off-by-one error, a forgotten field, an error reported as
+// success. It is a text replacement that is applied only while one test is built, and that test
+// must then fail. Mutations that only a whole cluster reveals are compiled together and enabled one
+// at a time.
 //
-// Whoever changes a line that is on the list plants the bug at its new place. Whoever mends a
-// bug that no test had found adds it, with its test.
+// If you change a line that a mutation patches, update the mutation. If you fix a bug that no test
+// had found, add it as a mutation, with its test.
 package planted

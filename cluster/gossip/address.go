@@ -113,7 +113,7 @@ func bindAddr(addr string) (net.IP, int, error) {
 	return ip, port, err
 }
 
-// advertised chooses what peers are told; port 0 means the bound port.
+// advertised chooses the address to advertise to peers; port 0 means the bound port.
 func (o *Options) advertised(bound net.IP) (net.IP, int, error) {
 	if o.AdvertiseAddr == "" {
 		if !bound.IsUnspecified() {

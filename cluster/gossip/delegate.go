@@ -22,10 +22,10 @@ func (delegate) LocalState(bool) []byte { return nil }
 // MergeRemoteState ignores what a later version may add.
 func (delegate) MergeRemoteState([]byte, bool) {}
 
-// NotifyAlive refuses nodes of other clusters, whoever relays them.
+// NotifyAlive rejects nodes of other clusters, whichever peer relays them.
 func (d delegate) NotifyAlive(peer *memberlist.Node) error { return d.admit(peer) }
 
-// NotifyMerge refuses the exchange of a join with another cluster.
+// NotifyMerge rejects the state exchange of a join with another cluster.
 func (d delegate) NotifyMerge(peers []*memberlist.Node) error { return d.merge(peers) }
 
 // NotifyJoin hands over a node that is there.

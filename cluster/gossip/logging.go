@@ -15,7 +15,7 @@ type logWriter struct {
 	recent *limiter
 }
 
-// kindBytes of a line tell its kind apart from others, before values begin.
+// kindBytes is the length of the prefix that identifies a log line's kind, before any values.
 const kindBytes = 28
 
 func newLogWriter(log zerolog.Logger) *logWriter {

@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// A sealer encrypts for those who can read it while others cannot yet, for which memberlist
-// has no way: it encrypts for all or for nobody. It reads both.
+// A sealer encrypts gossip only for the peers that can already decrypt it, and reads both forms.
+// memberlist cannot do that: it encrypts for all peers or for none.
 //
 //	packet:  | 244 | label: length 1, bytes | sealed |
 //	stream:  | 244 | label: length 1, bytes | then, in each direction, 10 | length 4 | sealed |
@@ -26,7 +26,7 @@ type sealer struct {
 	keys  *memberlist.Keyring
 	label string
 	table *table
-	// insisted is an address whose node refuses plain text, while it is joined.
+	// insisted is the address being joined, if its node rejects plaintext.
 	insisted atomic.Pointer[string]
 }
 
@@ -102,7 +102,7 @@ func (c *asking) Write(b []byte) (int, error) {
 	return c.seal.write(c.Conn, b)
 }
 
-// answering is a stream of another node, which is answered as it asks.
+// answering is an inbound stream. Its response is encrypted if the request was.
 type answering struct {
 	net.Conn
 	seal *sealer

@@ -69,7 +69,7 @@ func (c *AlterACLs) apply(d *draft) Result {
 	return Result{}
 }
 
-// validACL reports whether an ACL can be kept. Whether it makes sense is for the proposer to say, see
+// validACL reports whether an ACL can be stored. The proposer checks whether it is meaningful; see
 // [authz.ACL.Problem].
 func validACL(a *authz.ACL) bool {
 	return a.Type >= 2 && a.Type <= 7 && a.Pattern >= 3 && a.Pattern <= 4 && a.Operation >= 2 && a.Operation <= 15 &&

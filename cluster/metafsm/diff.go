@@ -20,8 +20,8 @@ type PartitionChange struct {
 	Before, After Partition
 }
 
-// Changes is what differs between two images for who hosts their shards, each list in the
-// order of its ids, topics by name and then id.
+// Changes lists the differences between two images that matter to a node that hosts shards. Each
+// list is sorted by ID; topics are sorted by name and then ID.
 type Changes struct {
 	Shards     []ShardChange
 	Topics     []TopicChange

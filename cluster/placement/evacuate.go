@@ -17,26 +17,25 @@ type Evacuation struct {
 	// Commands are to be proposed now, in order. What they do is in Steps.
 	Commands []metafsm.Command
 	Steps    []string
-	// Waiting says what is in progress, a sentence for each shard.
+	// Waiting describes what is in progress, one sentence per shard.
 	Waiting []string
-	// Refused says why the node cannot leave a shard, empty if it can. Nothing
-	// is to be proposed then.
+	// Refused is the reason why the node cannot leave a shard, or empty. If it is set, the caller
+	// must propose nothing.
 	Refused string
 }
 
-// Done tells that the node is a member of none of the shards.
+// Done reports whether the node has left all of the shards.
 func (e *Evacuation) Done() bool {
 	return e.Refused == "" && len(e.Commands) == 0 && len(e.Waiting) == 0
 }
 
-// Evacuate plans how a node leaves its shards. With metadata it leaves the
-// metadata shard as well, with replace it leaves no shard that could not get
-// another member for it. A live node needs replace and no metadata: what it left
-// would be given back to it (see MissingReplicas).
+// Evacuate plans the removal of a node from its shards. If metadata is set, the node also leaves
+// the metadata shard. If replace is set, it leaves only shards that can get a replacement member.
+// For a live node, set replace and not metadata; otherwise the node would get its replicas back
+// (see MissingReplicas).
 //
-// A member is called leaving at once and stays until its successor votes (see
-// package actors/control/membership). A shard's only voter is called leaving when it is
-// not the only one any more.
+// A member is marked as leaving immediately and stays until its successor votes (see package
+// actors/control/membership). A shard's only voter is marked once the shard has another voter.
 func Evacuate(i *metafsm.Image, node int32, metadata, replace bool, p Params) Evacuation {
 	e := &evacuation{image: i, layout: newLayout(i), node: node, replace: replace, params: p}
 	for _, s := range i.Shards() {

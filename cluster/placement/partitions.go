@@ -15,11 +15,11 @@ type PartitionMove struct {
 	Index   int32
 	From    uint64 // shard
 	Bytes   int64
-	// Tied tells that the move serves only together with the one before.
+	// Tied means that the move is useful only together with the previous one.
 	Tied bool
 }
 
-// String says what it does.
+// String describes the move.
 func (m PartitionMove) String() string {
 	return fmt.Sprintf("partition %d of %s moves from shard %d to shard %d (%d bytes)", m.Index, m.Topic, m.From, m.Command.To, m.Bytes)
 }

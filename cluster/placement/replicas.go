@@ -13,9 +13,9 @@ type Replacement struct {
 	From, To int32 // broker ids
 	// Spreads is set if the shard is spread better over the racks afterwards.
 	Spreads bool
-	// Commands are to be proposed in order. The old member stays until the new one
-	// votes (see package actors/control/membership). If only the first one gets through, the
-	// next plan goes on from there.
+	// Commands must be proposed in order. The old member stays until the new one votes (see package
+	// actors/control/membership). If only the first command is applied, the next plan continues
+	// from there.
 	Commands []metafsm.Command
 }
 

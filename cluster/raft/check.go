@@ -13,7 +13,7 @@ import (
 // closed.
 var ErrViolation = errors.New("raft: protocol violation")
 
-// class says what is demanded of a message type that may come from a peer.
+// class selects the checks for a message type that may come from a peer.
 type class uint8
 
 const (
@@ -47,10 +47,9 @@ var classes = [...]class{
 	pb.SnapshotReceived: request,
 }
 
-// checkMessage refuses what an honest peer does not send and what would make
-// Dragonboat panic. What remains is believed as far as the Raft protocol
-// believes a member: one that lies about terms and entries can break its
-// group, which is why links authenticate their peers.
+// checkMessage rejects messages that a correct peer never sends and those that would make
+// Dragonboat panic. Other messages are trusted as far as Raft trusts a member. A member that lies
+// about terms and entries can break its group, which is why links authenticate their peers.
 func checkMessage(m *pb.Message, forwarded func(shardID uint64) bool) error {
 	c := forbidden
 	if int(m.Type) >= 0 && int(m.Type) < len(classes) {
@@ -97,8 +96,8 @@ func checkReplicate(m *pb.Message) error {
 	return checkEntries(m, max(m.LogTerm, 1), m.Term)
 }
 
-// checkEntries demands terms that never fall, and payloads that apply can take
-// apart: what is refused here would panic behind the log, on every replica.
+// checkEntries requires non-decreasing terms and payloads that apply can decode. An entry that
+// fails these checks would panic on every replica once it is in the log.
 func checkEntries(m *pb.Message, low, high uint64) error {
 	for i := range m.Entries {
 		e := &m.Entries[i]

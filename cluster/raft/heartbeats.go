@@ -7,14 +7,14 @@ import (
 	pb "github.com/lni/dragonboat/v4/raftpb"
 )
 
-// heartbeatHold is how long a heartbeat, or the answer to one, waits for those
-// of other shards. The shards of a node tick at the same moment, but each step
-// worker hands over what it has by itself: without the wait every shard costs
-// a write here and a wake-up there. It is short against any timeout.
+// heartbeatHold is how long a heartbeat or its response waits to be batched with those of other
+// shards. A node's shards tick together, but each step worker sends its messages separately.
+// Without the wait, every shard would cost a write on this node and a wake-up on the peer. It is
+// short compared with any timeout.
 const heartbeatHold = 4 * time.Millisecond
 
-// isPlainHeartbeat reports whether a message only says that a replica is alive.
-// Heartbeats that carry a hint confirm a read, for which somebody waits.
+// isPlainHeartbeat reports whether a message only signals that a replica is alive. A heartbeat with
+// a hint is not plain: it confirms a read that a caller is waiting for.
 func isPlainHeartbeat(m *pb.Message) bool {
 	return (m.Type == pb.Heartbeat || m.Type == pb.HeartbeatResp) && m.Hint == 0 && m.HintHigh == 0
 }

@@ -2,8 +2,8 @@ package raft
 
 import _ "unsafe" // for linkname
 
-// Dragonboat keeps the entries that are not applied yet in an array, and begins a new
-// one when that has no room left. Until then the array holds on to those that have been
+// Dragonboat keeps the entries that are not applied yet in an array, and allocates a new
+// one when that is full. Until then the array holds on to those that have been
 // applied: 460 of them, each 1 MiB long if producers send such batches. Only a file in the
 // working directory could say otherwise, hence the variables themselves.
 //
@@ -14,6 +14,6 @@ var entrySliceSize uint64
 var minEntrySliceSize uint64
 
 func init() {
-	// As many as a commit queue has in progress, and room for as many again.
+	// Twice the number of entries that a commit queue has in flight.
 	entrySliceSize, minEntrySliceSize = 32, 8
 }

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// populate has the system map the memory of b's capacity at once. Touched page by page
-// for the first time, 512 KiB are 128 faults, which cost more than to fill it.
+// populate asks the kernel to map b's whole capacity in one call. Otherwise the first write to 512
+// KiB causes 128 page faults, which cost more than the write itself.
 func populate(b []byte) {
 	const page = 4 << 10
 	b = b[:cap(b)]

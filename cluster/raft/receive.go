@@ -97,8 +97,8 @@ func (h *Host) receiveMessages(peer string, body []byte, now time.Time) (err err
 	return nil
 }
 
-// note takes out of a message what Dragonboat does not tell, and reports if
-// the message may go on to Raft.
+// note records information from a message that Dragonboat does not expose, and reports whether the
+// message may be passed to Raft.
 func (h *Host) note(s *shard, m *pb.Message, now time.Time) bool {
 	switch m.Type {
 	case pb.ReplicateResp:

@@ -20,10 +20,9 @@ type Rewritten struct {
 	Index, Term uint64
 }
 
-// Rewrite makes the log begin anew for the replica, behind the state that it
-// has. It is durable when it returns, and doing it again changes nothing. No
-// replica of the shard may run here. Start the replica with ShardConfig.Join
-// and NonVoting, as all that were not initial members.
+// Rewrite restarts the replica's log after the state that the replica holds. It is durable when it
+// returns, and idempotent. No replica of the shard may be running on this node. Start the replica
+// with ShardConfig.Join and NonVoting, like any replica that was not an initial member.
 func Rewrite(log *wal.LogStore, r Rewritten) error {
 	if r.Index == 0 || r.Term == 0 || !validName(r.Node) {
 		return errors.New("raft: a rewritten replica needs a node, an index and a term")

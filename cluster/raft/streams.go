@@ -164,7 +164,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// post posts a frame, as soon as the lane's window has room for it.
+// post sends a frame as soon as it fits in the lane's window.
 func (s *streams) post(ctx context.Context, peer string, f Frame) error {
 	pause := postPauseMin
 	for deadline := time.Now().Add(snapshotStallTimeout); !s.wire.Post(peer, f); {

@@ -2,10 +2,10 @@ package raft
 
 import "github.com/lni/dragonboat/v4"
 
-// Voters returns the replicas whose votes count by what the local replica of a shard has
-// applied, and the names of their nodes; none if it has applied no member yet. After a start
-// that may be an older membership than the shard has: which entries are committed only a
-// leader tells, and that one has to be elected by these.
+// Voters returns the voters of a shard and the names of their nodes, as far as the local replica
+// has applied the log. It returns none if no member has been applied yet. After a restart the
+// membership may be outdated: only a leader can report which entries are committed, and these
+// voters must elect it first.
 func (h *Host) Voters(shardID uint64) map[uint64]string {
 	h.mu.RLock()
 	if h.closed {

@@ -26,7 +26,7 @@ COMMITTED = SETTINGS | {
 
 
 class Copier(threading.Thread):
-    """One member of the group. It begins anew, with the same transactional id, when its producer ends for good."""
+    """One member of the group. It restarts with the same transactional id after a fatal producer error."""
 
     def __init__(self, number: int, source: str, copy: str) -> None:
         super().__init__(daemon=True)
@@ -42,7 +42,7 @@ class Copier(threading.Thread):
             try:
                 self.live(consumer)
             except KafkaException as err:
-                print(f"{self.name} begins anew: {err}", flush=True)
+                print(f"{self.name} restarts: {err}", flush=True)
             consumer.close()
 
     def live(self, consumer: Consumer) -> None:
@@ -129,7 +129,7 @@ def write(topic: str, seconds: float) -> int:
 
 
 def read(topic: str, count: int) -> list[int]:
-    """Read committed records until each number below count was there, and what follows at once."""
+    """Read committed records until each number below count was seen, plus any that follow immediately."""
     reader = Consumer(COMMITTED | {"group.id": "none"})
     reader.assign([TopicPartition(topic, p, 0) for p in range(PARTITIONS)])
     seen, missing, last = [0] * count, count, time.monotonic()

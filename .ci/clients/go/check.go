@@ -276,7 +276,7 @@ func twoMembers(ctx context.Context, c client, topic, group string, want []recor
 		delete(got, w)
 	}
 	if len(got) > 0 {
-		return nil, fmt.Errorf("the members saw %d records nobody produced", len(got))
+		return nil, fmt.Errorf("the members saw %d records that were never produced", len(got))
 	}
 	return want, nil
 }
@@ -329,7 +329,7 @@ func seek(ctx context.Context, c client, topic string, cut time.Time, want, more
 			return err
 		}
 		if n := int64(len(only(want, p))); off != n {
-			return fmt.Errorf("partition %d answered offset %d, %d is right", p, off, n)
+			return fmt.Errorf("partition %d returned offset %d, expected %d", p, off, n)
 		}
 		starts[p] = off
 	}

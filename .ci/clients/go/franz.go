@@ -132,7 +132,7 @@ func (f *franz) OffsetAt(ctx context.Context, topic string, partition int32, at 
 		}
 		o, ok := listed.Lookup(topic, partition)
 		if !ok {
-			return fmt.Errorf("no answer for partition %d", partition)
+			return fmt.Errorf("no response for partition %d", partition)
 		}
 		off = o.Offset
 		return o.Err

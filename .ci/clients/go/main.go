@@ -6,13 +6,13 @@
 //	clients topic delete NAME
 //	clients topic stored NAME RECORDS
 //
-// The brokers' addresses are taken from $BOOTSTRAP, separated by commas, the
-// topics' replication factor from $FACTOR (default 1). $SECURED.librdkafka.properties says how
-// to reach brokers that ask who it is. If $FAULT is a command,
-// franz-go also produces and reads while it kills brokers. It exits non-zero with one
-// sentence at the first thing that is not as it must be. The topic commands
-// serve other clients: those that cannot create topics themselves, and all with
-// stored, which compares the batches of a topic with what the producers were told.
+// $BOOTSTRAP lists the brokers, separated by commas, and $FACTOR is the topics' replication factor
+// (default 1). $SECURED.librdkafka.properties holds the settings for a secured cluster. If $FAULT
+// is a command, franz-go also produces and consumes while that command kills brokers. At the first
+// failed check, clients prints one line and exits with a non-zero code.
+//
+// The topic commands support the checks of other clients. Create and delete are for clients that
+// cannot manage topics. Stored compares a topic's batches with the producers' settings.
 package main
 
 import (

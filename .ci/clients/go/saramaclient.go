@@ -70,8 +70,8 @@ func (s *saramaClient) Produce(_ context.Context, topic, codec string, idempoten
 		return err
 	}
 	defer c.Close()
-	// If the goroutines of several partitions open a connection at once, sarama can take it for broken,
-	// close it and send again, which without idempotence may write records twice.
+	// If the goroutines of several partitions open a connection concurrently, sarama can treat it
+	// as broken, close it and resend. Without idempotence that may write records twice.
 	for partition := range int32(partitions) {
 		_, _ = c.Leader(topic, partition) // opens it; the producer asks again if there is none yet
 	}
@@ -253,8 +253,8 @@ func (m *saramaMember) Close() error {
 	return err
 }
 
-// leave does what sarama leaves undone if the coordinator has moved since it looked
-// for it: it tells the present one that the member is gone.
+// leave sends LeaveGroup to the current coordinator. sarama fails to do so if the coordinator has
+// moved since its last lookup.
 func (m *saramaMember) leave() error {
 	c, err := sarama.NewClient(m.addr, saramaConfig())
 	if err != nil {

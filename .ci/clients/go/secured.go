@@ -13,7 +13,7 @@ import (
 	xdg "github.com/xdg-go/scram"
 )
 
-// secured is how clients reach brokers that ask who it is. Its zero value is for open ones.
+// secured holds the client settings for a secured cluster. The zero value is for an unsecured one.
 var secured struct {
 	tls            *tls.Config
 	user, password string // empty: the certificate says who it is
@@ -53,7 +53,7 @@ func loadSecured() error {
 	return nil
 }
 
-// newClient is kgo.NewClient for brokers that may ask who it is.
+// newClient is kgo.NewClient with the settings in secured.
 func newClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	if secured.tls != nil {
 		opts = append(opts, kgo.DialTLSConfig(secured.tls))

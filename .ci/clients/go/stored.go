@@ -12,9 +12,9 @@ import (
 // codecNames are the codecs by their number in a batch's attributes.
 var codecNames = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 
-// stored reads the count records of a topic and compares the batches that hold
-// them with what the values say: CODEC-..., or CODEC-idempotent-... if the producer
-// was idempotent. Without it a client that silently sends something else would pass.
+// stored reads count records of a topic and checks each batch against the prefix of its values:
+// CODEC-..., or CODEC-idempotent-... if the producer was idempotent. Without this check, a client
+// that silently ignores those settings would pass.
 func stored(ctx context.Context, addr []string, topic string, count int) error {
 	ctx, cancel := context.WithTimeout(ctx, stepLimit)
 	defer cancel()
@@ -48,10 +48,10 @@ func asSent(r *kgo.Record) error {
 		name = codecNames[n]
 	}
 	if !strings.EqualFold(codec, name) {
-		return fmt.Errorf("partition %d, offset %d: the batch has codec %s, the producer was told %s", r.Partition, r.Offset, name, codec)
+		return fmt.Errorf("partition %d, offset %d: the batch has codec %s, the producer was configured with %s", r.Partition, r.Offset, name, codec)
 	}
 	if idempotent := strings.HasPrefix(rest, "idempotent-"); idempotent != (r.ProducerID >= 0) {
-		return fmt.Errorf("partition %d, offset %d: the batch has producer id %d, the producer was told idempotent=%t", r.Partition, r.Offset, r.ProducerID, idempotent)
+		return fmt.Errorf("partition %d, offset %d: the batch has producer id %d, the producer was configured with idempotent=%t", r.Partition, r.Offset, r.ProducerID, idempotent)
 	}
 	return nil
 }

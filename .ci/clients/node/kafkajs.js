@@ -155,7 +155,7 @@ async function groupOfTwo (topic, group, want) {
   await leave(first)
   await leave(second)
   const known = new Set(want.map(text))
-  all().forEach((r) => must(known.has(r), `the members saw a record nobody produced: ${r}`))
+  all().forEach((r) => must(known.has(r), `the members saw a record that was never produced: ${r}`))
   return want
 }
 

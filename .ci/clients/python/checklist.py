@@ -166,7 +166,7 @@ def two_members(adapter, topic, group, want):
     for t in threads:
         join(t, "group: a member")
     must(not errors, "\n".join(errors))
-    must(set(seen[0] + seen[1]) == set(want), "group: the members saw records nobody produced")
+    must(set(seen[0] + seen[1]) == set(want), "group: the members saw records that were never produced")
 
 
 def copied(adapter, topic, to, want):

@@ -9,7 +9,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 import checklist
 
 CONNECTION = {"bootstrap.servers": checklist.bootstrap(), **checklist.secured()}
-# A consumer that has lost all brokers bootstraps anew, and its threads can then deadlock:
+# A consumer that has lost all brokers bootstraps again, and its threads can then deadlock:
 # github.com/confluentinc/librdkafka/issues/5476. Nodes that are killed in turn are lost together
 # for who is still backing off from the first ones.
 READER = CONNECTION | {"group.id": "none", "enable.auto.commit": False, "metadata.recovery.strategy": "none"}

@@ -26,7 +26,7 @@ type Discovery struct {
 	ref     atomic.Pointer[runtime.Ref]
 	gossip  Gossip // set by Start, before the actor lives
 
-	ctx     context.Context //nolint:containedctx // ends the join under way
+	ctx     context.Context //nolint:containedctx // cancels the join in flight
 	cancel  context.CancelFunc
 	jobs    sync.WaitGroup
 	joining atomic.Bool // one job of a kind at a time, also across restarts of the actor

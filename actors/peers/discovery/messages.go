@@ -27,7 +27,7 @@ type (
 	nameConflict struct{ gossip.Conflict }
 )
 
-// What the owner of the node asks for.
+// Requests from the node's owner.
 type (
 	setIdentity struct {
 		clusterID string

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// call is a request that waits for its answer. Who takes it out of its table
-// ends it, so that it ends once.
+// call is a request that waits for its response. Only the goroutine that removes it from its table
+// completes it, so it completes exactly once.
 type call struct {
 	id     uint64
 	method string
@@ -22,11 +22,11 @@ const (
 	callDropped
 )
 
-// markSent tells that the call goes out now; false if it was given up.
+// markSent records that the call is being sent. It returns false if the call was abandoned.
 func (c *call) markSent() bool { return c.state.CompareAndSwap(callQueued, callSent) }
 
-// lost ends the call without an answer. A call that is still queued can be
-// kept from going out, and then was certainly not carried out.
+// lost fails the call without a response. A call that is still queued is never sent, so it was
+// certainly not executed.
 func (c *call) lost(cause error) {
 	if c.state.CompareAndSwap(callQueued, callDropped) {
 		c.done(nil, &callError{ErrUnreachable, cause})
@@ -59,7 +59,7 @@ type callTable struct {
 	ended error // why the table takes no more
 }
 
-// add enters a call; the error says why it cannot.
+// add registers a call, or returns why it cannot.
 func (t *callTable) add(c *call) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

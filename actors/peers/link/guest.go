@@ -8,9 +8,9 @@ import (
 	"slices"
 )
 
-// Guests have no certificate. They show a ticket, get one answer, and never become peers.
+// Guests have no certificate. They present a ticket, receive one response, and never become peers.
 
-// Ticket is what a guest asks for.
+// Ticket identifies what a guest requests.
 type Ticket [32]byte
 
 const (
@@ -20,7 +20,7 @@ const (
 	guestAnswerMax = 1 << 20
 )
 
-// withGuests has a server's configuration ask guests for no certificate.
+// withGuests returns a server configuration that requires no certificate from guests.
 func withGuests(c *tls.Config) *tls.Config {
 	guests := &tls.Config{MinVersion: tls.VersionTLS13, Certificates: c.Certificates, NextProtos: []string{guestProtocol}, SessionTicketsDisabled: true}
 	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
@@ -38,7 +38,7 @@ func isGuest(nc net.Conn) bool {
 	return ok && len(tc.ConnectionState().PeerCertificates) == 0
 }
 
-// answerGuest answers a guest and ends its connection.
+// answerGuest responds to a guest and closes its connection.
 func (s *sockets) answerGuest(nc net.Conn) error {
 	defer nc.Close()
 	var ticket Ticket
@@ -49,8 +49,8 @@ func (s *sockets) answerGuest(nc net.Conn) error {
 	return err
 }
 
-// Visit shows a ticket to the node whose links listen at addr, and returns the answer. Anybody
-// may have given it: the caller has to be able to tell.
+// Visit presents a ticket to the node whose links listen at addr, and returns the response. The
+// responder is not authenticated, so the caller must verify the response.
 func Visit(ctx context.Context, addr string, ticket Ticket) ([]byte, error) {
 	d := tls.Dialer{Config: &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{guestProtocol}, InsecureSkipVerify: true}}
 	nc, err := d.DialContext(ctx, "tcp", addr)

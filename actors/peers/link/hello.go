@@ -32,7 +32,7 @@ const (
 // errHello marks what is no handshake of ours.
 var errHello = errors.New("link: malformed handshake")
 
-// hello says who dials, whom it means, and which connection this is.
+// hello identifies the dialing node, the node that it expects to reach, and the connection.
 type hello struct {
 	lane       raft.Lane
 	epoch      uint64
@@ -47,7 +47,7 @@ func (h *hello) newer(than hello) bool {
 	return h.epoch > than.epoch || h.epoch == than.epoch && h.lane == than.lane && h.generation > than.generation
 }
 
-// answer says who was reached, and why it refuses if it does.
+// answer identifies the node that was reached, and gives the reason if it rejects the connection.
 type answer struct {
 	accepted bool
 	epoch    uint64

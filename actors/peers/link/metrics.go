@@ -113,8 +113,8 @@ func (m *metrics) peer(name string) *peerMetrics {
 	return p
 }
 
-// release ends the metrics of a peer that nobody uses any more: a node that has left for
-// good is not down.
+// release removes the metrics of a peer that is no longer used, so that a node that has left
+// permanently is not reported as down.
 func (m *metrics) release(name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

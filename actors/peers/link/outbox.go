@@ -18,10 +18,10 @@ type outbox struct {
 	bytes  int64
 	pings  int // in queue
 	closed bool
-	room   chan struct{} // closed when bytes fall or the outbox closes; nil if nobody waits
+	room   chan struct{} // closed when bytes fall or the outbox closes; nil without waiters
 }
 
-// pushed says what became of a frame.
+// pushed is the result of queueing a frame.
 type pushed uint8
 
 const (

@@ -19,7 +19,7 @@ type peer struct {
 	name    string
 	ref     *runtime.Ref
 	lanes   [raft.Lanes]atomic.Pointer[outgoing]
-	wanted  [raft.Lanes]atomic.Bool // somebody asked for a lane that is not there
+	wanted  [raft.Lanes]atomic.Bool // a caller needs a lane that is not connected
 	up      atomic.Bool
 	rtt     atomic.Int64 // ns
 	metrics *peerMetrics
@@ -55,8 +55,7 @@ func (n *Network) Post(name string, f raft.Frame) bool {
 	return s.send(it)
 }
 
-// session returns a lane's connection. If there is none the link is told that
-// one is wanted.
+// session returns a lane's connection. If there is none, it notifies the link that one is needed.
 func (p *peer) session(lane raft.Lane) *outgoing {
 	s := p.lanes[lane].Load()
 	if s == nil && p.wanted[lane].CompareAndSwap(false, true) {
@@ -65,7 +64,7 @@ func (p *peer) session(lane raft.Lane) *outgoing {
 	return s
 }
 
-// note tells waiting callers that a dial has ended, with an error or well.
+// note notifies waiting callers that a dial has succeeded or failed.
 func (p *peer) note(err error) {
 	p.mu.Lock()
 	p.attempts++
@@ -112,15 +111,15 @@ func (p *peer) await(ctx context.Context, lane raft.Lane) (*outgoing, error) {
 	}
 }
 
-// Call asks the peer's OnCall over the urgent lane and waits for the answer. It
-// is for control: answers are small. Errors are [ErrUnreachable],
-// [ErrUnknownOutcome] and [*RemoteError]. Without a deadline in ctx the call
-// gets Timing.Call. req may not be changed before the call has ended.
+// Call invokes the peer's OnCall over the urgent lane and waits for the response. It is for control
+// requests with small responses. Errors are [ErrUnreachable], [ErrUnknownOutcome] and
+// [*RemoteError]. If ctx has no deadline, Timing.Call applies. req must not be modified until the
+// call has completed.
 func (n *Network) Call(ctx context.Context, name, method string, req []byte) ([]byte, error) {
 	return n.callOn(ctx, raft.LaneUrgent, name, method, req)
 }
 
-// CallBulk is Call over the snapshot lane, for answers up to FrameBytesMax.
+// CallBulk is Call over the snapshot lane, for responses up to FrameBytesMax.
 func (n *Network) CallBulk(ctx context.Context, name, method string, req []byte) ([]byte, error) {
 	return n.callOn(ctx, raft.LaneSnapshot, name, method, req)
 }
@@ -174,8 +173,8 @@ func (n *Network) noPeer(name string) error {
 	return &callError{ErrUnreachable, fmt.Errorf("no address of %q is known", name)}
 }
 
-// ask sends a call. done is called exactly once, perhaps before ask returns;
-// cancel makes that at once.
+// ask sends a call. done is called exactly once, possibly before ask returns; cancel makes that
+// happen immediately.
 func (s *outgoing) ask(method string, req []byte, ttl time.Duration, done func([]byte, error)) (cancel func(error)) {
 	n := s.p.n
 	c := &call{id: n.callIDs.Add(1), method: method, done: done}

@@ -63,7 +63,7 @@ func (s *sockets) connect(ctx context.Context, req dialRequest) (*socket, answer
 	return c, a, nil
 }
 
-// introduce says who this node is and reads the answer.
+// introduce sends this node's hello and reads the response.
 func (c *socket) introduce(h hello) (answer, error) {
 	if err := c.nc.SetDeadline(time.Now().Add(c.n.opts.Timing.Connect)); err != nil {
 		return answer{}, err
@@ -145,7 +145,7 @@ func (s *sockets) welcome(ctx context.Context, nc net.Conn) error {
 	return nil
 }
 
-// receive reads a hello, answers it and takes the connection in.
+// receive reads a hello, responds to it and accepts the connection.
 func (s *sockets) receive(c *socket) error {
 	nc := c.nc
 	body, err := readHandshake(c.br)

@@ -124,8 +124,8 @@ const (
 // committer is a connection that commits offsets for a group without being a member.
 type committer struct{ from, group string }
 
-// committers tells offset resets from the periodic commits of consumers that assign partitions
-// themselves. Both send the same request, but a consumer repeats it on one connection.
+// committers distinguishes offset resets from the periodic commits of consumers that assign
+// partitions themselves. Both send the same request, but a consumer repeats it on one connection.
 type committers struct {
 	// Two generations bound the memory: a connection is forgotten when it is in neither.
 	current, previous map[committer]time.Time

@@ -1,6 +1,6 @@
-// Command jetstream loads NATS JetStream as chronik bench loads a Kafka
-// endpoint, verifies by reading back, and prints a result in the same JSON. It
-// is a module of its own, so that the product does not depend on NATS.
+// Command jetstream benchmarks NATS JetStream the way "chronik bench" benchmarks a Kafka broker. It
+// reads the messages back to verify them, and prints the result in the same JSON format. It is a
+// separate module, so that Chronik does not depend on NATS.
 package main
 
 import (
@@ -41,7 +41,7 @@ func main() {
 	flag.IntVar(&l.replicas, "replicas", 1, "replicas of each stream")
 	flag.IntVar(&l.size, "record-size", 1024, "bytes of a message")
 	flag.IntVar(&l.clients, "clients", 1, "connections")
-	flag.IntVar(&l.concurrency, "concurrency", 1024, "messages under way over all connections")
+	flag.IntVar(&l.concurrency, "concurrency", 1024, "messages in flight over all connections")
 	flag.DurationVar(&l.warmUp, "warm-up", 2*time.Second, "time before anything counts")
 	flag.DurationVar(&l.duration, "duration", 10*time.Second, "how long is measured")
 	flag.Parse()
@@ -115,8 +115,8 @@ func (l *load) measure(ctx context.Context) (err error) {
 	return l.print(publishers, verified)
 }
 
-// mark prints a line when measuring begins and one when it ends, for whoever
-// looks at the server meanwhile.
+// mark prints a line when the measurement begins and another when it ends, so that the caller can
+// monitor the server in between.
 func (l *load) mark(ctx context.Context, began time.Time) {
 	for _, at := range []time.Duration{l.warmUp, l.warmUp + l.duration} {
 		select {

@@ -1,5 +1,5 @@
-// Package fields helps tests to notice a field that is forgotten when a value is encoded,
-// copied or compared: two fields that have the same value, or none, hide it.
+// Package fields helps tests detect a field that is omitted when a value is encoded, copied or
+// compared. Such an omission goes unnoticed if the field is zero or equal to another field.
 package fields
 
 import (

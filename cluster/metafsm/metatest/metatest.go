@@ -1,4 +1,4 @@
-// Package metatest makes metadata for tests.
+// Package metatest builds cluster metadata for tests.
 package metatest
 
 import (

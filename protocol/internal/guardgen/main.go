@@ -1,7 +1,7 @@
-// Command guardgen writes guard_gen.go: the shape of every request that a client
-// may send to a broker, as protocol's guard needs it. It reads the source of the
-// kmsg version in go.mod, whose structures list their fields in wire order with the
-// versions in a comment ("// v3+", "// v0-v12", "// tag 0").
+// Command guardgen generates guard_gen.go, which describes the wire layout of every client request
+// so that package protocol can validate it. It reads the source of the kmsg version in go.mod.
+// Those structs list their fields in wire order, with the versions in a comment ("// v3+", "//
+// v0-v12", "// tag 0").
 //
 // Run it with go generate ./protocol.
 package main

@@ -137,7 +137,7 @@ public final class Counters {
     return written;
   }
 
-  /** Reads the counts until those of all inputs are there, and what follows at once. Returns what is wrong, or nothing. */
+  /** Reads the counts until those of all inputs have arrived, plus any that follow immediately. Returns the problem, if any. */
   private String check(int[] written) {
     Properties p = properties();
     p.put("isolation.level", "read_committed");

@@ -363,7 +363,7 @@ public final class Check {
       first.join();
       second.join();
       must(error == null, "a member failed: " + error);
-      must(all().equals(new HashSet<>(want)), "the members saw records nobody produced");
+      must(all().equals(new HashSet<>(want)), "the members saw records that were never produced");
       return null;
     }
 

@@ -86,7 +86,7 @@ final class Copier implements AutoCloseable {
     }
   }
 
-  /** Copies all count records and tells how often each value is there for who reads committed records. */
+  /** Copies all count records and returns how often a read_committed consumer sees each value. */
   static Map<String, Integer> run(String from, String to, int partitions, int count, Duration limit) {
     Copier zombie = new Copier(from, to);
     zombie.copy(count / 2, true, limit);

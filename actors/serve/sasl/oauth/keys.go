@@ -56,11 +56,12 @@ func (c *keyCache) current(ctx context.Context) []jose.JSONWebKey {
 
 // since returns keys that were loaded at or after the given time. It waits for the next permitted
 // load: a token with an invented key id, which uses up a load, must not cause the rejection of one
-// that is signed with a new key.
-func (c *keyCache) since(ctx context.Context, at time.Time) ([]jose.JSONWebKey, error) {
+// that is signed with a new key. It returns earlier keys if they suffice, as those of a load that
+// was already in flight may.
+func (c *keyCache) since(ctx context.Context, at time.Time, suffice func([]jose.JSONWebKey) bool) ([]jose.JSONWebKey, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.loaded.Before(at) {
+	for c.loaded.Before(at) && !suffice(c.keys) {
 		if c.err != nil && time.Since(c.tried) < c.pause {
 			return nil, fmt.Errorf("%w: %w", ErrUnavailable, c.err)
 		}

@@ -113,7 +113,7 @@ func TestCheckpointsCanBePutBack(t *testing.T) {
 			brokertest.CorruptFile(t, file)
 			disk := vfs.NewFault(vfs.OS())
 			cfg.FS = disk
-			require.ErrorContains(t, brokertest.StartError(t, cfg), "damaged")
+			require.ErrorContains(t, brokertest.StartError(t, cfg), "corrupt")
 			late := disk.Inject(vfs.Rule{Ops: vfs.OpMutating})
 			require.NoError(t, os.WriteFile(file, sound, 0o600))
 			b = start()

@@ -32,7 +32,7 @@ func TestChangeNeedsPresentMetadata(t *testing.T) {
 	c.Stop(2)
 	code, failure := brokertest.JSON(ctx, t, c.Nodes[0], http.MethodPost, "/api/v1/cluster/undrain", undrain, &adminapi.Progress{})
 	require.Equal(t, http.StatusServiceUnavailable, code)
-	require.Contains(t, failure, "metadata: no leader to confirm what this node knows")
+	require.Contains(t, failure, "cannot confirm that the local metadata is current")
 }
 
 // Goal: nodes can be drained, removed and replaced under load, without a lost

@@ -52,7 +52,7 @@ func TestParseListeners(t *testing.T) {
 		{Name: "EXTERNAL", Addr: "0.0.0.0:9094", Advertise: "host:19094"},
 	}, got)
 	_, err = broker.ParseListeners("A://:1,A://:2", "")
-	require.ErrorContains(t, err, "A twice")
+	require.ErrorContains(t, err, "A is defined twice")
 	_, err = broker.ParseListeners("A://:1", "B://h:1")
 	require.ErrorContains(t, err, `"B"`)
 	for _, bad := range []string{"127.0.0.1:9092", "a://h:1", "A://h", "A://h:1:2"} {

@@ -125,7 +125,7 @@ func (v *Verifier) Verify(ctx context.Context, token string) (Identity, error) {
 	err = checkSignature(parsed, v.keys.current(ctx))
 	if errors.Is(err, errUnknownKey) {
 		hasKey := func(keys []jose.JSONWebKey) bool {
-			return slices.ContainsFunc(keys, func(k jose.JSONWebKey) bool { return k.KeyID == parsed.Headers[0].KeyID })
+			return slices.ContainsFunc(keys, func(k jose.JSONWebKey) bool { return k.KeyID != "" && k.KeyID == parsed.Headers[0].KeyID })
 		}
 		var keys []jose.JSONWebKey
 		if keys, err = v.keys.since(ctx, arrived, hasKey); err == nil {

@@ -178,7 +178,7 @@ func (f *AdminFlags) unreachable(addr string, wait time.Duration, err error) err
 	case errors.Is(err, context.DeadlineExceeded):
 		err = fmt.Errorf("no response within %v", wait)
 	}
-	return UnreachableError{fmt.Errorf("no node answers at %s: %w; check that it is running, and check %s", addr, err, f.Access.source(adminAPI))}
+	return UnreachableError{fmt.Errorf("no node responds at %s: %w; check that it is running, and check %s", addr, err, f.Access.source(adminAPI))}
 }
 
 // TransferProgress describes the running replica snapshots and partition moves. It returns "" if

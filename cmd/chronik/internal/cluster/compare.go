@@ -26,8 +26,8 @@ func newClusterCompare() *cobra.Command {
 		Use: "compare [TOPIC[:PARTITION]]", Short: "Verify that the replicas of partitions are identical",
 		Long: `Compare the replicas of one partition, one topic or all topics, byte for byte. The range
 is from the highest log start offset to the lowest applied offset. Replicas compact
-independently, so offsets are skipped if any replica has compacted them or was restored from
-a snapshot in which they were compacted. Each node reads all compared data once.
+independently, so offsets are skipped if any replica has compacted them or was restored
+from a snapshot in which they were compacted. Each node reads all compared data once.
 
 The exit code is 1 if replicas differ, data is corrupt, or a replica is unreachable.
 

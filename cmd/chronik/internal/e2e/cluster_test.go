@@ -152,7 +152,7 @@ func TestAdminAddress(t *testing.T) {
 	is("v:1", "")
 	is("f:2", "f:2")
 	chronik(t, "", "cluster", "status", "--admin", "a,b").fails(t, cli.ExitUsage, "--admin names 2 addresses")
-	chronik(t, "", "cluster", "status", "--admin", "127.0.0.1:1").fails(t, cli.ExitFailure, "no node answers at 127.0.0.1:1: connection refused")
+	chronik(t, "", "cluster", "status", "--admin", "127.0.0.1:1").fails(t, cli.ExitFailure, "no node responds at 127.0.0.1:1: connection refused")
 }
 
 // Goal: partitions are compared piece by piece until all is read, a difference

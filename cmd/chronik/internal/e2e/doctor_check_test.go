@@ -47,10 +47,10 @@ func TestDoctorCheckShowsFindings(t *testing.T) {
 	r.fails(t, cli.ExitFailure, "2 problems found")
 	require.Contains(t, r.out, "leads to node 1 (n1): list the addresses of all nodes in --admin")
 	require.Contains(t, r.out, "node 3 (n3) does not report its health: the address of its admin API is unknown")
-	require.Len(t, *requests, 2)
+	require.Len(t, *requests, 3) // node 1, the address of node 2, and the attempt to relay
 	fakeAdmin(t, 503)
 	chronik(t, "", "doctor", "check").fails(t, cli.ExitFailure, "the sentence for 503")
-	chronik(t, "", "doctor", "check", "--admin", freeAddr(t)).fails(t, cli.ExitFailure, "no node answers at")
+	chronik(t, "", "doctor", "check", "--admin", freeAddr(t)).fails(t, cli.ExitFailure, "no node responds at")
 }
 
 // keepBusy produces to a topic all the time, with a consumer group behind it, until the

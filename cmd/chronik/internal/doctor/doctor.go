@@ -96,14 +96,7 @@ func printSurvey(out io.Writer, s *broker.Survey) {
 	}
 }
 
-func newDoctorRecover() *cobra.Command {
-	var opts broker.RecoverOptions
-	var shards []uint
-	var survivors []string
-	var all, asJSON bool
-	cmd := &cobra.Command{
-		Use: "recover-shard", Short: "Recover shards that have permanently lost their quorum",
-		Long: `Recover shards that have permanently lost their quorum. The replica on this disk keeps
+const recoverHelp = `Recover shards that have permanently lost their quorum. The replica on this disk keeps
 its whole log and becomes the only member of its shard, with a new replica id.
 Acknowledged writes that never reached it are lost. The command describes what may be
 lost; run it with --dry-run first.
@@ -127,7 +120,16 @@ After losing two of three nodes:
   3. Start new nodes with --join.
 
 --json prints an object with cluster_id, node, dry_run, shards (shard, kind, replica,
-last_term, last_index, topics, loss) and skipped (why other shards are not recovered).`,
+last_term, last_index, topics, loss) and skipped (why other shards are not recovered).`
+
+func newDoctorRecover() *cobra.Command {
+	var opts broker.RecoverOptions
+	var shards []uint
+	var survivors []string
+	var all, asJSON bool
+	cmd := &cobra.Command{
+		Use: "recover-shard", Short: "Recover shards that have permanently lost their quorum",
+		Long: recoverHelp,
 		Example: `  chronik doctor recover-shard --data-dir ./chronik-data --all --dry-run
   chronik doctor recover-shard --data-dir ./chronik-data --shard 1 --shard 5 --survivor node2.json`,
 		Args: cli.Args(cobra.NoArgs),

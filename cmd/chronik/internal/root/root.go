@@ -81,6 +81,6 @@ Exit codes: 0 success, 1 failure, 2 usage error, 74 storage failure of the node.
 	}
 	cli.NormalizeAllFlags(root)
 	cli.AcceptForeignFlags(root)
-	groupFlagsInHelp(root)
+	root.SetUsageFunc(printUsage)
 	return root
 }

@@ -89,7 +89,10 @@ func TestArchiveForWindows(t *testing.T) {
 	if err := os.WriteFile(program, []byte("MZ"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	r := &release{out: t.TempDir(), shared: t.TempDir(), version: "1.2.3", date: time.Unix(1e9, 0)}
+	r := &release{out: t.TempDir(), shared: t.TempDir(), manual: t.TempDir(), version: "1.2.3", date: time.Unix(1e9, 0)}
+	if err := os.WriteFile(filepath.Join(r.manual, "README.md"), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
 	if err := r.archive(program, "windows", "amd64"); err != nil {
 		t.Fatal(err)
 	}
@@ -100,5 +103,8 @@ func TestArchiveForWindows(t *testing.T) {
 	defer z.Close()
 	if content, err := fs.ReadFile(z, "chronik_1.2.3_windows_amd64/chronik.exe"); string(content) != "MZ" {
 		t.Errorf("it holds %q: %v", content, err)
+	}
+	if _, err := fs.Stat(z, "chronik_1.2.3_windows_amd64/README.md"); err != nil {
+		t.Errorf("it lacks the manual: %v", err)
 	}
 }

@@ -77,7 +77,7 @@ func TestSymptomsAreToldInTime(t *testing.T) {
 		"replica behind":      {led(shard(2), func(sh *Shard) { *sh.Replicas[1].LagEntries = 1 << 30 }), adminapi.KindUnderReplicated, 10 * time.Second, "node 2 is lagging"},
 		"too few":             {led(few, same), adminapi.KindUnderReplicated, 10 * time.Second, "has only 2 of 3 replicas"},
 		"leaderless":          {led(unknown, func(sh *Shard) { sh.Leaderless = "shard 5 has no leader" }), adminapi.KindLeaderless, 5 * time.Second, "no leader"},
-		"node is away":        {Facts{Node: 2, Unreached: []Peer{{ID: 1, Name: "a"}}}, adminapi.KindCutLink, 3 * time.Second, "node 2 cannot reach node 1 (a): that node is down, or the network"},
+		"node is down":        {Facts{Node: 2, Unreached: []Peer{{ID: 1, Name: "a"}}}, adminapi.KindCutLink, 3 * time.Second, "node 2 cannot reach node 1 (a): that node is down, or the network"},
 		"cut link":            {Facts{Node: 2, Unreached: []Peer{{ID: 1, Name: "a", Via: 3}}}, adminapi.KindCutLink, 3 * time.Second, "the network between node 1 and node 2 has failed: they cannot reach each other, but node 3 reaches both"},
 		"damaged":             {led(shard(), func(sh *Shard) { sh.Faults = []string{"files are damaged"} }), adminapi.KindDamaged, 0, "files are damaged"},
 		"append waits":        {led(shard(), func(sh *Shard) { sh.Waited = 5 * time.Second }), adminapi.KindLostAppend, 0, "not being committed"},

@@ -81,7 +81,7 @@ func TestTimeoutIsNeverASuccess(t *testing.T) {
 		t.Run(api.Key.String(), func(t *testing.T) {
 			t.Parallel()
 			n := newStalledNode(t, metafsm.MaxLevel)
-			if api.forward != nil { // the time limit passes at once
+			if api.forward != nil { // the timeout expires immediately
 				api.forward = func(c *coordinated, r *conn.Request) { n.timeOut(); c.RespondTimeout(r) }
 				n.h.register(&api)
 			}
@@ -187,7 +187,7 @@ func newStalledNode(t *testing.T, level uint32) *stalledNode {
 	n.intercept = func(r *conn.Request) error {
 		c, isProduce := &stateOf(r).produce, r.Header.Key == protocol.Produce // r is recycled after its response
 		err := n.h.Serve(r)
-		if isProduce && c.Hold() { // the time limit passes at once
+		if isProduce && c.Hold() { // the timeout expires immediately
 			n.timeOut()
 			c.RespondTimeout(r)
 		}

@@ -75,7 +75,7 @@ func TestThreeNodesSurviveARollingRestart(t *testing.T) {
 // A node that is stopped answers its clients until they know who leads now: it
 // closes no connection on which they still ask for what it led. It takes half a second
 // without a question for their last one; where the machine keeps the client waiting for that
-// long, the test begins anew.
+// long, the test restarts.
 func TestStoppingNodeRedirectsItsClients(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

@@ -16,9 +16,9 @@ import (
 	"chronik/internal/tier"
 )
 
-// Goal: of two nodes either can be stopped in good order and the other one goes on, also after
+// Goal: either of two nodes can shut down gracefully while the other keeps serving, also after
 // a restart of its own; what was written meanwhile is on both when both are back, and each leads its share. Method: a node
-// and a second one, of which each is away once while the other takes records.
+// and a second one, each of which is down once while the other takes records.
 func TestOneOfTwoNodesGoesOnAlone(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

@@ -279,7 +279,7 @@ func TestReplicasAreCompared(t *testing.T) {
 	require.Len(t, got.Differences, 1, "%+v", got)
 	require.Equal(t, []int32{c.Nodes[2].NodeID()}, got.Differences[0].Nodes)
 	require.Contains(t, got.Differences[0].Problems[0], "is corrupt at byte")
-	brokertest.Eventually(t, func() bool { // reading has found the damage, which is mended
+	brokertest.Eventually(t, func() bool { // the read has found the corruption and triggered a repair
 		return len(compareAt(t, c.Nodes[1], "topic=t&partition=0").Differences) == 0
 	})
 	resp, err := http.Get("http://" + c.Nodes[0].Addrs().Admin + "/api/v1/compare?topic=u&partition=0")

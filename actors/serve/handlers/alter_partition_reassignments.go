@@ -27,7 +27,7 @@ func (h *Handler) alterPartitionReassignments(r *conn.Request, req kmsg.Request)
 	ctx, cancel := within(r, q.TimeoutMillis)
 	defer cancel()
 	if err := h.opts.Metadata.Confirm(ctx); err != nil { // this node's metadata may be stale
-		resp.ErrorCode, resp.ErrorMessage = h.count(codeOf(err)), new(err.Error())
+		resp.ErrorCode, resp.ErrorMessage = h.report(fromError(err))
 		return resp
 	}
 	for i := range q.Topics {
@@ -37,9 +37,7 @@ func (h *Handler) alterPartitionReassignments(r *conn.Request, req kmsg.Request)
 			po := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 			po.Partition = p.Partition
 			a := reassign{h: h, topic: out.Topic, index: p.Partition, replicas: p.Replicas, keepFactor: q.Version >= 1 && !q.AllowReplicationFactorChange}
-			if res := a.run(ctx); res.err != nil {
-				po.ErrorCode, po.ErrorMessage = h.count(res.err), new(res.message)
-			}
+			po.ErrorCode, po.ErrorMessage = h.report(a.run(ctx))
 			out.Partitions = append(out.Partitions, po)
 		}
 		resp.Topics = append(resp.Topics, out)

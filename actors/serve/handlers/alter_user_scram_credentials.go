@@ -55,9 +55,7 @@ func (h *Handler) alterUserScramCredentials(r *conn.Request, req kmsg.Request) k
 		delete(results, user)
 		out := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
 		out.User = user
-		if res.err != nil {
-			out.ErrorCode, out.ErrorMessage = h.count(res.err), new(res.message)
-		}
+		out.ErrorCode, out.ErrorMessage = h.report(res)
 		resp.Results = append(resp.Results, out)
 	}
 	return resp

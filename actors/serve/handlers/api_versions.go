@@ -1,6 +1,8 @@
 package handlers
 
 import (
+	"regexp"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -106,19 +108,5 @@ func (h *Handler) rejectApiVersions(r *conn.Request) error {
 	return nil
 }
 
-// validSoftwareName reports whether s matches Kafka's pattern
-// [a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])? (KIP-511).
-func validSoftwareName(s string) bool {
-	alnum := func(c byte) bool {
-		return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9'
-	}
-	if s == "" || !alnum(s[0]) || !alnum(s[len(s)-1]) {
-		return false
-	}
-	for i := range len(s) {
-		if c := s[i]; !alnum(c) && c != '-' && c != '.' {
-			return false
-		}
-	}
-	return true
-}
+// validSoftwareName reports whether a client's name or version matches Kafka's pattern (KIP-511).
+var validSoftwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`).MatchString

@@ -217,4 +217,7 @@ func (h *Handler) deniesWhole(r *conn.Request, api *API) bool {
 const (
 	clusterDenied = "Cluster authorization failed."
 	topicDenied   = "Topic authorization failed."
+	// Tools request ACLs even where none are enforced, and continue after this error. MirrorMaker
+	// does so every ten minutes.
+	noAuthorizer = "No Authorizer is configured."
 )

@@ -67,10 +67,7 @@ func (a *alteration) malformed() string {
 func (h *Handler) alterEach(r *conn.Request, resources []alteration, validateOnly bool) []itemResult {
 	ctx, cancel := within(r, 0)
 	defer cancel()
-	named := make(map[configResource]int, len(resources))
-	for i := range resources {
-		named[resources[i].configResource]++
-	}
+	named := countByKey(resources, func(a *alteration) configResource { return a.configResource })
 	out := make([]itemResult, len(resources))
 	unconfirmed := h.opts.Metadata.Confirm(ctx)
 	may := h.permissionsOf(r)

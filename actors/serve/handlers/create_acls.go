@@ -1,6 +1,8 @@
 package handlers
 
 import (
+	"context"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -19,18 +21,14 @@ func (h *Handler) createACLs(r *conn.Request, req kmsg.Request) kmsg.Response {
 	results := make([]itemResult, len(q.Creations))
 	cmd := &metafsm.AlterACLs{}
 	for i := range q.Creations {
-		c := &q.Creations[i]
-		a := authz.ACL{
-			Type: c.ResourceType, Pattern: c.ResourcePatternType, Name: c.ResourceName, Principal: c.Principal, Host: c.Host,
-			Operation: c.Operation, Permission: c.PermissionType,
-		}
+		a := aclOf(&q.Creations[i])
 		switch problem := a.Problem(); {
 		case !h.hasACLs():
 			results[i] = rejection(kerr.SecurityDisabled, noAuthorizer)
 		case problem != "":
 			results[i] = rejection(kerr.InvalidRequest, "%s", problem)
 		default:
-			cmd.Add = append(cmd.Add, a)
+			cmd.Add = append(cmd.Add, *a)
 		}
 	}
 	outcome := h.alterACLs(ctx, cmd)
@@ -39,12 +37,28 @@ func (h *Handler) createACLs(r *conn.Request, req kmsg.Request) kmsg.Response {
 		if results[i].err == nil {
 			results[i] = outcome
 		}
-		if out.ErrorCode = h.count(results[i].err); results[i].err != nil {
-			out.ErrorMessage = new(results[i].message)
-		}
+		out.ErrorCode, out.ErrorMessage = h.report(results[i])
 		resp.Results = append(resp.Results, out)
 	}
 	return resp
+}
+
+func aclOf(c *kmsg.CreateACLsRequestCreation) *authz.ACL {
+	return &authz.ACL{
+		Type: c.ResourceType, Pattern: c.ResourcePatternType, Name: c.ResourceName, Principal: c.Principal, Host: c.Host,
+		Operation: c.Operation, Permission: c.PermissionType,
+	}
+}
+
+// alterACLs proposes a change, unless there is none.
+func (h *Handler) alterACLs(ctx context.Context, cmd *metafsm.AlterACLs) itemResult {
+	switch {
+	case len(cmd.Add)+len(cmd.Remove) == 0:
+		return itemResult{}
+	case !h.opts.Metadata.Image().HasACLs():
+		return rejection(kerr.UnsupportedVersion, "ACLs require feature level 2. Upgrade all nodes, then run 'chronik cluster features upgrade'.")
+	}
+	return h.propose(ctx, cmd)
 }
 
 func failCreateACLs(q *kmsg.CreateACLsRequest, code int16) kmsg.Response {
@@ -59,10 +73,7 @@ func auditCreateACLs(d *audit.Details, q *kmsg.CreateACLsRequest, resp *kmsg.Cre
 	for _, r := range resp.Results {
 		d.SetResult(audit.Target{}, r.ErrorCode)
 	}
-	for _, c := range q.Creations {
-		d.Add(d.Code(audit.Target{}), "%s", (&authz.ACL{
-			Type: c.ResourceType, Pattern: c.ResourcePatternType, Name: c.ResourceName, Principal: c.Principal, Host: c.Host,
-			Operation: c.Operation, Permission: c.PermissionType,
-		}).Text())
+	for i := range q.Creations {
+		d.Add(d.Code(audit.Target{}), "%s", aclOf(&q.Creations[i]).Text())
 	}
 }

@@ -41,9 +41,7 @@ func (h *Handler) createPartitions(r *conn.Request, req kmsg.Request) kmsg.Respo
 		default:
 			res = h.growTopic(ctx, t.Topic, t.Count, manual, q.ValidateOnly)
 		}
-		if out.ErrorCode = h.count(res.err); res.err != nil {
-			out.ErrorMessage = new(res.message)
-		}
+		out.ErrorCode, out.ErrorMessage = h.report(res)
 		resp.Topics = append(resp.Topics, out)
 	}
 	return resp

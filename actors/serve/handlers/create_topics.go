@@ -1,6 +1,8 @@
 package handlers
 
 import (
+	"context"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -34,10 +36,9 @@ func (h *Handler) createTopics(r *conn.Request, req kmsg.Request) kmsg.Response 
 		case !anywhere && !a.may(toCreate, aTopic, t.Topic):
 			res = rejection(kerr.TopicAuthorizationFailed, "Authorization failed.")
 		default:
-			res = h.createRequested(func(s *topicSpec) itemResult { return h.createTopic(ctx, s, q.ValidateOnly) }, t)
+			res = h.createRequested(ctx, t, q.ValidateOnly)
 		}
-		if out.ErrorCode = h.count(res.err); res.err != nil {
-			out.ErrorMessage = new(res.message)
+		if out.ErrorCode, out.ErrorMessage = h.report(res); res.err != nil {
 			out.NumPartitions, out.ReplicationFactor = -1, -1
 		} else if out.TopicID = res.topic.ID; a.sees(toDescribeConfigs, aTopic, t.Topic) {
 			out.NumPartitions, out.ReplicationFactor = int32(len(res.topic.Partitions)), res.topic.Factor
@@ -51,7 +52,7 @@ func (h *Handler) createTopics(r *conn.Request, req kmsg.Request) kmsg.Response 
 	return resp
 }
 
-func (h *Handler) createRequested(create func(*topicSpec) itemResult, t *kmsg.CreateTopicsRequestTopic) itemResult {
+func (h *Handler) createRequested(ctx context.Context, t *kmsg.CreateTopicsRequestTopic, validateOnly bool) itemResult {
 	spec := topicSpec{name: t.Topic, partitions: t.NumPartitions, factor: t.ReplicationFactor, configs: map[string]*string{}}
 	if h.isInternal(t.Topic) && h.opts.Metadata.Image().Topic(t.Topic) == nil {
 		return rejection(kerr.InvalidTopicException, "Topic '%s' is internal. The cluster creates it automatically.", t.Topic)
@@ -69,7 +70,7 @@ func (h *Handler) createRequested(create func(*topicSpec) itemResult, t *kmsg.Cr
 		}
 		spec.configs[c.Name] = c.Value
 	}
-	return create(&spec)
+	return h.createTopic(ctx, &spec, validateOnly)
 }
 
 func manualAssignment(in []kmsg.CreateTopicsRequestTopicReplicaAssignment) ([][]int32, itemResult) {

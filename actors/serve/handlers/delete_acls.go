@@ -59,7 +59,7 @@ func (h *Handler) deleteACLs(r *conn.Request, req kmsg.Request) kmsg.Response {
 	for i := range resp.Results {
 		if out := &resp.Results[i]; whole.err != nil && out.ErrorCode == 0 {
 			*out = kmsg.NewDeleteACLsResponseResult()
-			out.ErrorCode, out.ErrorMessage = h.count(whole.err), new(whole.message)
+			out.ErrorCode, out.ErrorMessage = h.report(whole)
 		}
 	}
 	return resp

@@ -48,9 +48,7 @@ func (h *Handler) deleteTopics(r *conn.Request, req kmsg.Request) kmsg.Response 
 		if named[d.key()] == 1 {
 			res = h.deleteTopic(ctx, &d, unconfirmed)
 		}
-		if out.ErrorCode = h.count(res.err); res.err != nil {
-			out.ErrorMessage = new(res.message)
-		}
+		out.ErrorCode, out.ErrorMessage = h.report(res)
 		if res.topic != nil {
 			out.Topic, out.TopicID = new(res.topic.Name), res.topic.ID
 		}

@@ -27,7 +27,7 @@ func (h *Handler) describeACLs(r *conn.Request, req kmsg.Request) kmsg.Response 
 		return resp
 	}
 	if err := h.opts.Metadata.Confirm(ctx); err != nil { // this node's metadata may be stale
-		resp.ErrorCode, resp.ErrorMessage = h.count(codeOf(err)), new(err.Error())
+		resp.ErrorCode, resp.ErrorMessage = h.report(fromError(err))
 		return resp
 	}
 	var last *authz.ACL

@@ -27,13 +27,10 @@ func (h *Handler) describeConfigs(r *conn.Request, req kmsg.Request) kmsg.Respon
 		refuse := func(e *kerr.Error, message string) {
 			out.ErrorCode, out.ErrorMessage = h.count(e), new(message)
 		}
-		if denied := a.configures(toDescribeConfigs, configResource{rq.ResourceType, rq.ResourceName}); denied.err != nil {
+		switch denied := a.configures(toDescribeConfigs, configResource{rq.ResourceType, rq.ResourceName}); {
+		case denied.err != nil:
 			refuse(denied.err, denied.message)
-			resp.Resources = append(resp.Resources, out)
-			continue
-		}
-		switch rq.ResourceType {
-		case kmsg.ConfigResourceTypeTopic:
+		case rq.ResourceType == kmsg.ConfigResourceTypeTopic:
 			switch t := image.Topic(rq.ResourceName); {
 			case t != nil:
 				out.Configs = describeTopicConfig(t, rq.ConfigNames)
@@ -42,26 +39,24 @@ func (h *Handler) describeConfigs(r *conn.Request, req kmsg.Request) kmsg.Respon
 			default:
 				refuse(kerr.UnknownTopicOrPartition, "The topic '"+rq.ResourceName+"' does not exist.")
 			}
-		case kmsg.ConfigResourceTypeBroker:
+		case rq.ResourceType == kmsg.ConfigResourceTypeBroker:
 			id, err := strconv.ParseInt(rq.ResourceName, 10, 32)
 			switch {
 			case rq.ResourceName == "":
 				// The cluster-wide dynamic defaults: there are none.
 			case err != nil || int32(id) != h.opts.Config.BrokerID:
-				refuse(kerr.InvalidRequest, "Unexpected broker id, expected "+brokerName(h.opts.Config.BrokerID)+" but received "+rq.ResourceName+".")
+				refuse(kerr.InvalidRequest, "Unexpected broker id, expected "+strconv.Itoa(int(h.opts.Config.BrokerID))+" but received "+rq.ResourceName+".")
 			default:
 				out.Configs = h.describeBrokerConfig(image.Broker(h.opts.Config.BrokerID), rq.ConfigNames)
 			}
 		default:
 			refuse(kerr.InvalidRequest, "Only topic and broker configurations are supported.")
 		}
-		if !q.IncludeSynonyms {
-			for j := range out.Configs {
+		for j := range out.Configs {
+			if !q.IncludeSynonyms {
 				out.Configs[j].ConfigSynonyms = nil
 			}
-		}
-		if !q.IncludeDocumentation {
-			for j := range out.Configs {
+			if !q.IncludeDocumentation {
 				out.Configs[j].Documentation = nil
 			}
 		}
@@ -145,5 +140,3 @@ func (h *Handler) describeBrokerConfig(b *metafsm.Broker, names []string) []kmsg
 	slices.SortFunc(out, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
-
-func brokerName(id int32) string { return strconv.Itoa(int(id)) }

@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -72,11 +73,12 @@ func asksForMetadata(q *kmsg.DescribeQuorumRequest) bool {
 
 // describeMetadata fills in what is known of the metadata shard.
 func (h *Handler) describeMetadata(ctx context.Context, image *metafsm.Image, out *kmsg.DescribeQuorumResponseTopicPartition) {
-	shard := metaShardOf(image)
-	if shard == nil {
+	at := slices.IndexFunc(image.Shards(), func(s *metafsm.Shard) bool { return s.Kind == metafsm.Meta })
+	if at < 0 { // the cluster is not formed yet
 		out.ErrorCode = h.count(kerr.UnknownTopicOrPartition)
 		return
 	}
+	shard := image.Shards()[at]
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	led, err := h.opts.Shards.Ask(ctx, shard.ID)
@@ -108,14 +110,4 @@ func (h *Handler) describeMetadata(ctx context.Context, image *metafsm.Image, ou
 			out.Observers = append(out.Observers, state)
 		}
 	}
-}
-
-// metaShardOf returns the metadata shard, nil before the cluster is formed.
-func metaShardOf(image *metafsm.Image) *metafsm.Shard {
-	for _, s := range image.Shards() {
-		if s.Kind == metafsm.Meta {
-			return s
-		}
-	}
-	return nil
 }

@@ -41,7 +41,11 @@ func (h *Handler) describeTopicPartitions(r *conn.Request, req kmsg.Request) kms
 	if q.Cursor != nil {
 		at, found := slices.BinarySearch(names, q.Cursor.Topic)
 		if !found && !all || q.Cursor.Partition < 0 {
-			return h.refuseCursor(q, resp)
+			// The response has no top-level error, so each requested topic fails.
+			for i := range q.Topics {
+				resp.Topics = append(resp.Topics, h.failedTopic(q.Topics[i].Topic, kerr.InvalidRequest))
+			}
+			return resp
 		}
 		if names = names[at:]; found {
 			first = q.Cursor.Partition
@@ -81,23 +85,16 @@ func (h *Handler) describeTopicPartitions(r *conn.Request, req kmsg.Request) kms
 		}
 	}
 	for _, name := range hidden {
-		out := kmsg.NewDescribeTopicPartitionsResponseTopic()
-		out.Topic, out.AuthorizedOperations = new(name), noAuthorizedOperations
-		out.ErrorCode = h.count(kerr.TopicAuthorizationFailed)
-		resp.Topics = append(resp.Topics, out)
+		resp.Topics = append(resp.Topics, h.failedTopic(name, kerr.TopicAuthorizationFailed))
 	}
 	return resp
 }
 
-// refuseCursor fails each requested topic, because the response has no top-level error.
-func (h *Handler) refuseCursor(q *kmsg.DescribeTopicPartitionsRequest, resp *kmsg.DescribeTopicPartitionsResponse) kmsg.Response {
-	for i := range q.Topics {
-		out := kmsg.NewDescribeTopicPartitionsResponseTopic()
-		out.Topic, out.AuthorizedOperations = new(q.Topics[i].Topic), noAuthorizedOperations
-		out.ErrorCode = h.count(kerr.InvalidRequest)
-		resp.Topics = append(resp.Topics, out)
-	}
-	return resp
+// failedTopic returns the response for a topic that cannot be described.
+func (h *Handler) failedTopic(name string, e *kerr.Error) kmsg.DescribeTopicPartitionsResponseTopic {
+	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
+	out.Topic, out.AuthorizedOperations, out.ErrorCode = new(name), noAuthorizedOperations, h.count(e)
+	return out
 }
 
 func cursorAt(topic string, partition int32) *kmsg.DescribeTopicPartitionsResponseNextCursor {
@@ -107,9 +104,7 @@ func cursorAt(topic string, partition int32) *kmsg.DescribeTopicPartitionsRespon
 }
 
 func (h *Handler) noTopicPartitions(name string) kmsg.DescribeTopicPartitionsResponseTopic {
-	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	out.Topic, out.AuthorizedOperations = new(name), noAuthorizedOperations
-	out.ErrorCode = h.count(kerr.UnknownTopicOrPartition)
+	out := h.failedTopic(name, kerr.UnknownTopicOrPartition)
 	if metafsm.CheckTopicName(name) != "" {
 		out.ErrorCode = h.count(kerr.InvalidTopicException)
 	}

@@ -20,7 +20,7 @@ func (h *Handler) describeUserScramCredentials(r *conn.Request, req kmsg.Request
 	ctx, cancel := within(r, 0)
 	defer cancel()
 	if err := h.opts.Metadata.Confirm(ctx); err != nil {
-		resp.ErrorCode, resp.ErrorMessage = h.count(codeOf(err)), new(err.Error())
+		resp.ErrorCode, resp.ErrorMessage = h.report(fromError(err))
 		return resp
 	}
 	withKeys := keysTag(&q.UnknownTags) != nil
@@ -58,10 +58,7 @@ func (h *Handler) describeUserScramCredentials(r *conn.Request, req kmsg.Request
 		}
 		return resp
 	}
-	asked := make(map[string]int, len(q.Users))
-	for _, u := range q.Users {
-		asked[u.Name]++
-	}
+	asked := countByKey(q.Users, func(u *kmsg.DescribeUserSCRAMCredentialsRequestUser) string { return u.Name })
 	for _, u := range q.Users {
 		times := asked[u.Name]
 		if delete(asked, u.Name); times == 0 {

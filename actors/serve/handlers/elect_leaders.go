@@ -3,7 +3,6 @@ package handlers
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -55,16 +54,14 @@ func (h *Handler) electLeaders(r *conn.Request, req kmsg.Request) kmsg.Response 
 		for _, index := range topics[i].Partitions {
 			p := kmsg.NewElectLeadersResponseTopicPartition()
 			p.Partition = index
-			e := election{kerr.UnknownTopicOrPartition, fmt.Sprintf("Partition %d of topic '%s' does not exist.", index, out.Topic)}
+			e := rejection(kerr.UnknownTopicOrPartition, "Partition %d of topic '%s' does not exist.", index, out.Topic)
 			if t != nil && index >= 0 && int(index) < len(t.Partitions) {
 				e = outcomes[t.Partitions[index].Shard]
 			}
-			if q.Topics == nil && e.code == kerr.ElectionNotNeeded {
+			if q.Topics == nil && e.err == kerr.ElectionNotNeeded {
 				continue
 			}
-			if e.code != nil {
-				p.ErrorCode, p.ErrorMessage = h.count(e.code), new(e.message)
-			}
+			p.ErrorCode, p.ErrorMessage = h.report(e)
 			out.Partitions = append(out.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, out)
@@ -85,16 +82,10 @@ func everyPartition(image *metafsm.Image) []kmsg.ElectLeadersRequestTopic {
 	return out
 }
 
-// election is the result for one shard. A nil code means that the preferred replica now leads.
-type election struct {
-	code    *kerr.Error
-	message string
-}
-
 // electShards holds one election for each shard of the partitions.
 func electShards(ctx context.Context, image *metafsm.Image, topics []kmsg.ElectLeadersRequestTopic,
-	elect func(context.Context, *metafsm.Image, *metafsm.Shard) election,
-) map[uint64]election {
+	elect func(context.Context, *metafsm.Image, *metafsm.Shard) itemResult,
+) map[uint64]itemResult {
 	wanted := make(map[uint64]bool)
 	for i := range topics {
 		t := image.Topic(topics[i].Topic)
@@ -104,7 +95,7 @@ func electShards(ctx context.Context, image *metafsm.Image, topics []kmsg.ElectL
 			}
 		}
 	}
-	outcomes := make(map[uint64]election, len(wanted))
+	outcomes := make(map[uint64]itemResult, len(wanted))
 	var mu sync.Mutex // guards outcomes while the elections run
 	var wg sync.WaitGroup
 	for _, s := range image.Shards() {
@@ -121,28 +112,29 @@ func electShards(ctx context.Context, image *metafsm.Image, topics []kmsg.ElectL
 	return outcomes
 }
 
-func (h *Handler) elect(ctx context.Context, image *metafsm.Image, s *metafsm.Shard) election {
+// elect transfers a shard to its preferred replica.
+func (h *Handler) elect(ctx context.Context, image *metafsm.Image, s *metafsm.Shard) itemResult {
 	first := s.Replicas[0]
 	if h.shardLeader(s) == first.NodeID {
-		return election{kerr.ElectionNotNeeded, fmt.Sprintf("Broker %d already leads shard %d.", first.NodeID, s.ID)}
+		return rejection(kerr.ElectionNotNeeded, "Broker %d already leads shard %d.", first.NodeID, s.ID)
 	}
 	b := image.Broker(first.NodeID)
 	if b == nil || b.Fenced || first.Role != metafsm.Voter {
-		return election{kerr.PreferredLeaderNotAvailable, fmt.Sprintf("The preferred leader of shard %d, broker %d, is not available.", s.ID, first.NodeID)}
+		return rejection(kerr.PreferredLeaderNotAvailable, "The preferred leader of shard %d, broker %d, is not available.", s.ID, first.NodeID)
 	}
 	if err := h.opts.Shards.Transfer(ctx, s.ID, first.ReplicaID); err != nil {
-		return election{kerr.PreferredLeaderNotAvailable, fmt.Sprintf("Broker %d did not become the leader of shard %d: %v.", first.NodeID, s.ID, err)}
+		return rejection(kerr.PreferredLeaderNotAvailable, "Broker %d did not become the leader of shard %d: %v.", first.NodeID, s.ID, err)
 	}
-	return election{}
+	return itemResult{}
 }
 
 // electUncleanly returns the error for an unclean election.
-func (h *Handler) electUncleanly(_ context.Context, _ *metafsm.Image, s *metafsm.Shard) election {
+func (h *Handler) electUncleanly(_ context.Context, _ *metafsm.Image, s *metafsm.Shard) itemResult {
 	if node := h.shardLeader(s); node >= 0 {
-		return election{kerr.ElectionNotNeeded, fmt.Sprintf("Broker %d leads shard %d.", node, s.ID)}
+		return rejection(kerr.ElectionNotNeeded, "Broker %d leads shard %d.", node, s.ID)
 	}
-	return election{kerr.EligibleLeadersNotAvailable, fmt.Sprintf(
-		"Shard %d has no leader: a majority of its replicas must be running. If they are permanently lost, see 'chronik doctor recover-shard --help'.", s.ID)}
+	return rejection(kerr.EligibleLeadersNotAvailable,
+		"Shard %d has no leader: a majority of its replicas must be running. If they are permanently lost, see 'chronik doctor recover-shard --help'.", s.ID)
 }
 
 // shardLeader returns the node that leads a shard, or -1 if this node does not know it.

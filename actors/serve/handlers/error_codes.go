@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"reflect"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,15 +20,9 @@ var clusterErrors = []*kerr.Error{
 	kerr.CorruptMessage,
 }
 
-var isClusterError = func() map[int16]bool {
-	m := make(map[int16]bool)
-	for _, e := range clusterErrors {
-		m[e.Code] = true
-	}
-	return m
-}()
-
-func isClusterFault(code int16) bool { return code != 0 && isClusterError[code] }
+func isClusterFault(code int16) bool {
+	return code != 0 && slices.ContainsFunc(clusterErrors, func(e *kerr.Error) bool { return e.Code == code })
+}
 
 // answered counts a request as failed if the cluster was at fault.
 func (h *Handler) answered(r *conn.Request, failed bool) {

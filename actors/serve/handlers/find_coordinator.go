@@ -2,7 +2,7 @@ package handlers
 
 import (
 	"context"
-	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -40,12 +40,7 @@ func (h *Handler) findCoordinator(r *conn.Request, req kmsg.Request) {
 	unsettled := func() bool {
 		image := h.opts.Metadata.Image()
 		t := image.Topic(h.opts.Config.CoordinatorTopics[q.CoordinatorType].Name)
-		for _, key := range keys {
-			if t != nil && h.settling(image, coordinatorPartition(t, key)) {
-				return true
-			}
-		}
-		return false
+		return t != nil && slices.ContainsFunc(keys, func(key string) bool { return h.settling(image, coordinatorPartition(t, key)) })
 	}
 	h.settled(r, unsettled, func() { h.respond(r, h.coordinators(r, q, keys, hidden)) })
 }
@@ -71,10 +66,7 @@ func (h *Handler) hiddenCoordinator(kind int8, key string) kmsg.FindCoordinatorR
 	case transactionCoordinator:
 		e = kerr.TransactionalIDAuthorizationFailed
 	}
-	c := kmsg.NewFindCoordinatorResponseCoordinator()
-	c.Key = key
-	refuseCoordinator(&c, h.count(e), "%s", e.Description)
-	return c
+	return h.noCoordinator(key, e, "%s", e.Description)
 }
 
 // coordinatorPartition returns the partition that holds the state of a group or of a
@@ -105,18 +97,14 @@ func (h *Handler) coordinators(r *conn.Request, q *kmsg.FindCoordinatorRequest, 
 // coordinatorOf finds the node that coordinates a group or transactional id. It creates the
 // coordinators' topic on first use.
 func (h *Handler) coordinatorOf(ctx context.Context, r *conn.Request, key string, kind int8) kmsg.FindCoordinatorResponseCoordinator {
-	c := kmsg.NewFindCoordinatorResponseCoordinator()
-	c.Key = key
 	if kind == transactionCoordinator && !h.transactional() {
 		// With other codes, some clients retry indefinitely or hide the message.
-		refuseCoordinator(&c, h.count(kerr.ClusterAuthorizationFailed), noTransactions)
-		return c
+		return h.noCoordinator(key, kerr.ClusterAuthorizationFailed, noTransactions)
 	}
 	topic, known := h.opts.Config.CoordinatorTopics[kind]
 	name := topic.Name
 	if !known || key == "" && kind == transactionCoordinator {
-		refuseCoordinator(&c, h.count(kerr.InvalidRequest), "Coordinator type %d or key '%s' is not supported.", kind, key)
-		return c
+		return h.noCoordinator(key, kerr.InvalidRequest, "Coordinator type %d or key '%s' is not supported.", kind, key)
 	}
 	image := h.opts.Metadata.Image()
 	t := image.Topic(name)
@@ -128,33 +116,33 @@ func (h *Handler) coordinatorOf(ctx context.Context, r *conn.Request, key string
 		res := h.createTopic(ctx, spec, false)
 		h.opts.Audit.AutoCreated(r, name, res.err)
 		if res.err != nil && res.err != kerr.TopicAlreadyExists {
-			refuseCoordinator(&c, h.count(kerr.CoordinatorNotAvailable), "%s", res.message)
-			return c
+			return h.noCoordinator(key, kerr.CoordinatorNotAvailable, "%s", res.message)
 		}
 		image = h.opts.Metadata.Image()
 		t = image.Topic(name)
 	}
 	if t == nil {
-		refuseCoordinator(&c, h.count(kerr.CoordinatorNotAvailable), "Topic %s is still being created.", name)
-		return c
+		return h.noCoordinator(key, kerr.CoordinatorNotAvailable, "Topic %s is still being created.", name)
 	}
 	p := coordinatorPartition(t, key)
 	node, _ := h.leaderOf(image, p)
 	if node < 0 {
-		refuseCoordinator(&c, h.count(kerr.CoordinatorNotAvailable), "Partition %d of %s has no leader.", p.Index, name)
-		return c
+		return h.noCoordinator(key, kerr.CoordinatorNotAvailable, "Partition %d of %s has no leader.", p.Index, name)
 	}
 	listener := r.Conn.Listener()
 	host, port, ok := listenerOf(image.Broker(node), listener)
 	if !ok {
-		refuseCoordinator(&c, h.count(kerr.CoordinatorNotAvailable), "The coordinator, broker %d, has no listener %s.", node, listener)
-		return c
+		return h.noCoordinator(key, kerr.CoordinatorNotAvailable, "The coordinator, broker %d, has no listener %s.", node, listener)
 	}
-	c.NodeID, c.Host, c.Port = node, host, port
+	c := kmsg.NewFindCoordinatorResponseCoordinator()
+	c.Key, c.NodeID, c.Host, c.Port = key, node, host, port
 	return c
 }
 
-func refuseCoordinator(c *kmsg.FindCoordinatorResponseCoordinator, code int16, format string, args ...any) {
-	c.ErrorCode, c.NodeID, c.Port = code, -1, -1
-	c.ErrorMessage = new(fmt.Sprintf(format, args...))
+// noCoordinator returns the error response for a key.
+func (h *Handler) noCoordinator(key string, e *kerr.Error, format string, args ...any) kmsg.FindCoordinatorResponseCoordinator {
+	c := kmsg.NewFindCoordinatorResponseCoordinator()
+	c.Key, c.NodeID, c.Port = key, -1, -1
+	c.ErrorCode, c.ErrorMessage = h.report(rejection(e, format, args...))
+	return c
 }

@@ -227,15 +227,10 @@ func (h *Handler) respond(r *conn.Request, resp kmsg.Response) {
 // clientOf describes the sender of a request.
 func clientOf(r *conn.Request) Client {
 	host := r.Conn.RemoteAddr().String()
-	return Client{ID: string(r.Header.ClientID), Host: "/" + hostOnly(host)}
-}
-
-func hostOnly(addr string) string {
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		return addr
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		host = name
 	}
-	return host
+	return Client{ID: string(r.Header.ClientID), Host: "/" + host}
 }
 
 const (

@@ -24,9 +24,7 @@ func (h *Handler) incrementalAlterConfigs(r *conn.Request, req kmsg.Request) kms
 	for i, res := range h.alterEach(r, resources, q.ValidateOnly) {
 		out := kmsg.NewIncrementalAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = resources[i].kind, resources[i].name
-		if out.ErrorCode = h.count(res.err); res.err != nil {
-			out.ErrorMessage = new(res.message)
-		}
+		out.ErrorCode, out.ErrorMessage = h.report(res)
 		resp.Resources = append(resp.Resources, out)
 	}
 	return resp

@@ -151,12 +151,13 @@ func (h *Handler) listOffset(t *metafsm.Topic, q *kmsg.ListOffsetsRequestTopicPa
 		return out
 	}
 	v := l.View()
-	set := func(out *kmsg.ListOffsetsResponseTopicPartition, offset, ts int64, epoch int32) {
-		if req.IsolationLevel != readCommitted || offset < v.LastStable() {
+	var err error
+	// use takes the result of a search by timestamp, unless the isolation level hides the record.
+	use := func(offset, ts int64, epoch int32, found bool, searchErr error) {
+		if err = searchErr; found && (req.IsolationLevel != readCommitted || offset < v.LastStable()) {
 			out.Offset, out.Timestamp, out.LeaderEpoch = offset, ts, epoch
 		}
 	}
-	var err error
 	switch q.Timestamp {
 	case timestampLatest:
 		out.Offset = v.HighWatermark()
@@ -168,20 +169,10 @@ func (h *Handler) listOffset(t *metafsm.Topic, q *kmsg.ListOffsetsRequestTopicPa
 		out.Offset = v.LogStart()
 		out.LeaderEpoch = epochAt(v, out.Offset)
 	case timestampMax:
-		var found bool
-		var offset, ts int64
-		var epoch int32
-		if offset, ts, epoch, found, err = v.MaxTimestamp(); found {
-			set(&out, offset, ts, epoch)
-		}
+		use(v.MaxTimestamp())
 	case timestampLatestTiered, timestampEarliestPendingUpload:
 	default:
-		var found bool
-		var offset, ts int64
-		var epoch int32
-		if offset, ts, epoch, found, err = v.OffsetForTimestamp(q.Timestamp); found {
-			set(&out, offset, ts, epoch)
-		}
+		use(v.OffsetForTimestamp(q.Timestamp))
 	}
 	if err != nil {
 		out.ErrorCode = h.count(codeOf(err))

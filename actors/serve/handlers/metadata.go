@@ -52,10 +52,7 @@ func (h *Handler) authorizeMetadata(a *permissions, q *kmsg.MetadataRequest) (hi
 	image := h.opts.Metadata.Image()
 	creates := h.opts.Config.AutoCreateTopics && mayCreate(q)
 	q.Topics, _ = splitIf(q.Topics, func(t *kmsg.MetadataRequestTopic) bool {
-		var name string
-		if t.Topic != nil {
-			name = *t.Topic
-		}
+		name := orElse(t.Topic, "")
 		byID := t.TopicID != (metafsm.TopicID{})
 		e := a.checkTopic(image, toDescribe, byID, name, t.TopicID)
 		if e == nil && creates && !byID && t.Topic != nil && image.Topic(name) == nil {
@@ -91,10 +88,7 @@ type topicKey struct {
 }
 
 func askedTopic(t *kmsg.MetadataRequestTopic) topicKey {
-	if t.Topic == nil {
-		return topicKey{id: t.TopicID}
-	}
-	return topicKey{*t.Topic, t.TopicID}
+	return topicKey{orElse(t.Topic, ""), t.TopicID}
 }
 
 // topicsOf returns the requested topics that exist. A null list means all topics that the client
@@ -181,10 +175,7 @@ func (d *describer) topicOrError(q *kmsg.MetadataRequestTopic) kmsg.MetadataResp
 		}
 		return errorTopic(q, h.count(kerr.UnknownTopicID))
 	}
-	name := ""
-	if q.Topic != nil {
-		name = *q.Topic
-	}
+	name := orElse(q.Topic, "")
 	if t := image.Topic(name); t != nil {
 		return d.topic(t)
 	}

@@ -51,6 +51,14 @@ func (h *Handler) propose(ctx context.Context, cmd metafsm.Command) itemResult {
 	return fromResult(&res)
 }
 
+// report counts the error of a result and returns its code and message: 0 and nil for success.
+func (h *Handler) report(res itemResult) (int16, *string) {
+	if res.err == nil {
+		return 0, nil
+	}
+	return h.count(res.err), new(res.message)
+}
+
 // messageOf returns the error message of a response that fails a whole request.
 func messageOf(code int16) *string { return new(kerr.TypedErrorForCode(code).Description) }
 

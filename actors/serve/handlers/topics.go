@@ -50,9 +50,7 @@ const planAttempts = 10
 // result.
 func (h *Handler) createTopic(ctx context.Context, spec *topicSpec, validateOnly bool) itemResult {
 	var id metafsm.TopicID
-	if _, err := rand.Read(id[:]); err != nil {
-		return rejection(kerr.UnknownServerError, "random topic id: %v", err)
-	}
+	rand.Read(id[:])
 	return h.change(ctx, validateOnly, func(image *metafsm.Image) (metafsm.Command, []metafsm.CreateShard, itemResult) {
 		return h.planTopic(image, spec, id)
 	})

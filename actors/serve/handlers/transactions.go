@@ -64,10 +64,7 @@ func (h *Handler) addToTransaction(ctx context.Context, id string, pid int64, ep
 		default:
 			return code
 		}
-		if time.Now().After(until) {
-			return code
-		}
-		if runtime.Sleep(ctx, verifyPause) != nil {
+		if time.Now().After(until) || runtime.Sleep(ctx, verifyPause) != nil {
 			return code
 		}
 	}

@@ -15,9 +15,7 @@ func (h *Handler) unregisterBroker(r *conn.Request, req kmsg.Request) kmsg.Respo
 	resp := q.ResponseKind().(*kmsg.UnregisterBrokerResponse)
 	ctx, cancel := within(r, 0)
 	defer cancel()
-	if out := h.propose(ctx, &metafsm.RemoveBroker{ID: q.BrokerID}); out.err != nil {
-		resp.ErrorCode, resp.ErrorMessage = h.count(out.err), new(out.message)
-	}
+	resp.ErrorCode, resp.ErrorMessage = h.report(h.propose(ctx, &metafsm.RemoveBroker{ID: q.BrokerID}))
 	return resp
 }
 

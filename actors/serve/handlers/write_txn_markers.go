@@ -15,10 +15,16 @@ import (
 // writeTxnMarkers serves WriteTxnMarkers, with which operators end hanging transactions. Chronik's
 // own coordinators do not use this API.
 func (h *Handler) writeTxnMarkers(r *conn.Request, req kmsg.Request) kmsg.Response {
-	q := req.(*kmsg.WriteTxnMarkersRequest)
-	resp := q.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
 	ctx, cancel := within(r, 0)
 	defer cancel()
+	return markersResponse(req.(*kmsg.WriteTxnMarkersRequest), func(m *kmsg.WriteTxnMarkersRequestMarker, t string, index int32) int16 {
+		return h.count(h.writeMarker(ctx, h.opts.Metadata.Image().Topic(t), index, m))
+	})
+}
+
+// markersResponse builds a response from the error code of each marker in each of its partitions.
+func markersResponse(q *kmsg.WriteTxnMarkersRequest, code func(m *kmsg.WriteTxnMarkersRequestMarker, topic string, index int32) int16) kmsg.Response {
+	resp := q.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
 	for i := range q.Markers {
 		m := &q.Markers[i]
 		out := kmsg.NewWriteTxnMarkersResponseMarker()
@@ -26,10 +32,9 @@ func (h *Handler) writeTxnMarkers(r *conn.Request, req kmsg.Request) kmsg.Respon
 		for j := range m.Topics {
 			ot := kmsg.NewWriteTxnMarkersResponseMarkerTopic()
 			ot.Topic = m.Topics[j].Topic
-			t := h.opts.Metadata.Image().Topic(ot.Topic)
 			for _, index := range m.Topics[j].Partitions {
 				p := kmsg.NewWriteTxnMarkersResponseMarkerTopicPartition()
-				p.Partition, p.ErrorCode = index, h.count(h.writeMarker(ctx, t, index, m))
+				p.Partition, p.ErrorCode = index, code(m, ot.Topic, index)
 				ot.Partitions = append(ot.Partitions, p)
 			}
 			out.Topics = append(out.Topics, ot)
@@ -57,23 +62,7 @@ func (h *Handler) writeMarker(ctx context.Context, t *metafsm.Topic, index int32
 }
 
 func failWriteTxnMarkers(q *kmsg.WriteTxnMarkersRequest, code int16) kmsg.Response {
-	resp := q.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
-	for i := range q.Markers {
-		out := kmsg.NewWriteTxnMarkersResponseMarker()
-		out.ProducerID = q.Markers[i].ProducerID
-		for j := range q.Markers[i].Topics {
-			t := kmsg.NewWriteTxnMarkersResponseMarkerTopic()
-			t.Topic = q.Markers[i].Topics[j].Topic
-			for _, index := range q.Markers[i].Topics[j].Partitions {
-				p := kmsg.NewWriteTxnMarkersResponseMarkerTopicPartition()
-				p.Partition, p.ErrorCode = index, code
-				t.Partitions = append(t.Partitions, p)
-			}
-			out.Topics = append(out.Topics, t)
-		}
-		resp.Markers = append(resp.Markers, out)
-	}
-	return resp
+	return markersResponse(q, func(*kmsg.WriteTxnMarkersRequestMarker, string, int32) int16 { return code })
 }
 
 func auditWriteTxnMarkers(d *audit.Details, q *kmsg.WriteTxnMarkersRequest, resp *kmsg.WriteTxnMarkersResponse) {

@@ -73,12 +73,17 @@ func (n *Node) shardChanged(shard uint64, gone bool) {
 	n.Membership.Send(events.RoleChanged{ShardID: shard})
 }
 
-// briefController sends the current state to a controller. Like the membership actor, a controller
-// assumes that it does not lead: an explicit message could arrive after the event that it does.
-func (n *Node) briefController(ref *runtime.Ref) {
+// sendImage sends an actor the current image, if there is one.
+func (n *Node) sendImage(ref *runtime.Ref) {
 	if image := n.Image.Load(); image != nil {
 		ref.Send(events.ImageChanged{Image: image})
 	}
+}
+
+// briefController sends the current state to a controller. Like the membership actor, a controller
+// assumes that it does not lead: an explicit message could arrive after the event that it does.
+func (n *Node) briefController(ref *runtime.Ref) {
+	n.sendImage(ref)
 	if info := n.metaLeader(); info.IsLocal() {
 		ref.Send(info)
 	}
@@ -98,9 +103,7 @@ func (n *Node) briefMembership(ref *runtime.Ref) {
 
 // briefMover sends an actor the current image and the shards that this node leads.
 func (n *Node) briefMover(ref *runtime.Ref) {
-	if image := n.Image.Load(); image != nil {
-		ref.Send(events.ImageChanged{Image: image})
-	}
+	n.sendImage(ref)
 	for _, id := range n.Leaders.Own() {
 		ref.Send(events.RoleChanged{ShardID: id, Leads: true, Serves: true})
 	}
@@ -121,8 +124,7 @@ func (n *Node) TransferLeaders(ctx context.Context) error {
 		return nil
 	}
 	done := make(chan struct{})
-	var once sync.Once // the runtime may fail a message that was answered
-	m := &membership.GiveAway{Done: func() { once.Do(func() { close(done) }) }}
+	m := &membership.GiveAway{Done: sync.OnceFunc(func() { close(done) })} // the runtime may fail a message that was answered
 	n.giveAway.Store(m)
 	n.Membership.Send(m)
 	return n.Work.Await(ctx, done)

@@ -6,7 +6,6 @@ import (
 
 	"chronik/actors/control/membership"
 	"chronik/actors/coordinators/host"
-	"chronik/actors/events"
 	"chronik/actors/node/core"
 	"chronik/actors/runtime"
 	"chronik/actors/shards/commit"
@@ -69,9 +68,7 @@ func (n *Node) Host() error {
 		return err
 	}
 	n.Replicas.Ref.Store(ref)
-	if image := n.Image.Load(); image != nil {
-		ref.Send(events.ImageChanged{Image: image})
-	}
+	n.sendImage(ref)
 	return nil
 }
 

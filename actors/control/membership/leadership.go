@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"chronik/cluster/metafsm"
@@ -86,12 +87,9 @@ func membersOf(s *metafsm.Shard) []int32 {
 // healthier than this one.
 func hasHealthierVoter(nodes Nodes, s *metafsm.Shard, self int32) bool {
 	members := membersOf(s)
-	for _, r := range s.Replicas {
-		if r.Role == metafsm.Voter && nodes.Healthier(r.NodeID, self, members) && nodes.Recovered(r.NodeID) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.Replicas, func(r metafsm.Replica) bool {
+		return r.Role == metafsm.Voter && nodes.Healthier(r.NodeID, self, members) && nodes.Recovered(r.NodeID)
+	})
 }
 
 // better returns a replica on a clearly healthier node to transfer leadership to, or 0.

@@ -2,11 +2,13 @@ package datadir
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -139,6 +141,11 @@ const lostAndFound = "lost+found"
 // .DS_Store. The node never touches these, and may lack the permission to.
 func isForeign(name string) bool { return name == lostAndFound || strings.HasPrefix(name, ".") }
 
+// hasOwn reports whether any of the names is not foreign.
+func hasOwn(names []string) bool {
+	return slices.ContainsFunc(names, func(n string) bool { return !isForeign(n) })
+}
+
 // removeLeft deletes the data of a cluster that the node has left.
 func (d *Dir) removeLeft() error {
 	if d.id.Left == "" {
@@ -176,4 +183,25 @@ func empty(fsys vfs.FS, dir string) error {
 		}
 	}
 	return fsys.SyncDir(dir)
+}
+
+// Save replaces a file with a value as JSON, durably.
+func (d *Dir) Save(name string, v any) error { return saveJSON(d.FS, d.Path, name, v) }
+
+// Load reads a file that Save has written.
+func (d *Dir) Load(name string, v any) error {
+	raw, err := vfs.ReadFile(d.FS, d.Join(name))
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(raw, v)
+}
+
+// saveJSON replaces a file in dir durably.
+func saveJSON(fsys vfs.FS, dir, name string, v any) error {
+	raw, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		return err
+	}
+	return vfs.ReplaceFile(fsys, filepath.Join(dir, name), append(raw, '\n'))
 }

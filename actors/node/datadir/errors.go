@@ -45,14 +45,7 @@ func (e *StorageError) Unwrap() error { return e.Err }
 
 // IsNewer reports whether err means that a newer version wrote the data. Such data is not corrupt.
 func IsNewer(err error) bool {
-	var (
-		log    *wal.VersionError
-		image  *checkpoint.VersionError
-		record *shardfsm.RecordVersionError
-		logs   *partlog.VersionError
-		format *FormatError
-		level  *metafsm.LevelError
-		shard  *shardfsm.LevelError
-	)
-	return errors.As(err, &format) || errors.As(err, &level) || errors.As(err, &shard) || errors.As(err, &log) || errors.As(err, &image) || errors.As(err, &record) || errors.As(err, &logs)
+	return errors.As(err, new(*FormatError)) || errors.As(err, new(*metafsm.LevelError)) || errors.As(err, new(*shardfsm.LevelError)) ||
+		errors.As(err, new(*wal.VersionError)) || errors.As(err, new(*checkpoint.VersionError)) ||
+		errors.As(err, new(*shardfsm.RecordVersionError)) || errors.As(err, new(*partlog.VersionError))
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
-	"slices"
 
 	"chronik/actors/control/formation"
 	"chronik/wal"
@@ -97,7 +96,7 @@ func (d *Dir) isEmptyVolume(name string) bool {
 		return false
 	}
 	names, err := d.FS.List(d.Join(name))
-	return err == nil && !slices.ContainsFunc(names, func(n string) bool { return !isForeign(n) })
+	return err == nil && !hasOwn(names)
 }
 
 // countStart assigns this start its boot epoch. Peers will learn the epoch, so the next start must

@@ -72,12 +72,7 @@ func hasReplicas(fsys vfs.FS, dir string) (bool, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	for _, n := range names {
-		if !isForeign(n) {
-			return true, err
-		}
-	}
-	return false, err
+	return hasOwn(names), err
 }
 
 // MarkLog records the node's write-ahead log in node.json. No replica may run until that is

@@ -1,7 +1,6 @@
 package integrity
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,10 +112,9 @@ func (k *Checker) Topics(context.Context) ([]adminapi.Topic, error) {
 		return nil, err
 	}
 	out := []adminapi.Topic{}
-	for t := range image.Topics() {
+	for _, t := range image.SortedTopics() {
 		out = append(out, adminapi.Topic{Name: t.Name, Partitions: len(t.Partitions)})
 	}
-	slices.SortFunc(out, func(a, b adminapi.Topic) int { return cmp.Compare(a.Name, b.Name) })
 	return out, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"chronik/actors/node/core"
 	"chronik/actors/shards/repair"
@@ -69,17 +70,13 @@ func (k *Checker) compareDigests(ctx context.Context, shardID uint64) error {
 	v := repair.Judge(voters, reports)
 	var nodes []int32
 	for _, r := range s.Replicas {
-		for _, m := range v.Divided {
-			if m == r.ReplicaID {
-				nodes = append(nodes, r.NodeID)
-			}
+		if slices.Contains(v.Divided, r.ReplicaID) {
+			nodes = append(nodes, r.NodeID)
 		}
-		for _, m := range v.Minority {
-			if m == r.ReplicaID {
-				k.Logger.Error().Uint64("shard", shardID).Int32("node", r.NodeID).Str("node_name", image.NodeName(r.NodeID)).Uint64("index", v.Index).
-					Msg("replica has diverged from the majority; taking it offline")
-				errs = append(errs, k.notifyDiverged(ctx, r.NodeID, &divergedRequest{Shard: shardID, Replica: m, Index: v.Index, Digest: v.Digest}))
-			}
+		if slices.Contains(v.Minority, r.ReplicaID) {
+			k.Logger.Error().Uint64("shard", shardID).Int32("node", r.NodeID).Str("node_name", image.NodeName(r.NodeID)).Uint64("index", v.Index).
+				Msg("replica has diverged from the majority; taking it offline")
+			errs = append(errs, k.notifyDiverged(ctx, r.NodeID, &divergedRequest{Shard: shardID, Replica: r.ReplicaID, Index: v.Index, Digest: v.Digest}))
 		}
 	}
 	if k.Divided.Set(shardID, nodes) {

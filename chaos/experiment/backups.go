@@ -176,18 +176,12 @@ func (b *backups) checkProgress(ctx context.Context, cl *kgo.Client, prefix stri
 func readRestored(ctx context.Context, cl *kgo.Client, prefix string, t *workload.Target) (map[history.Partition][]*kgo.Record, error) {
 	logs := make(map[history.Partition][]*kgo.Record)
 	for _, name := range t.Names() {
-		err := await(ctx, func() error {
-			replicas, err := workload.Replicas(ctx, cl, prefix+name)
-			for i := 0; err == nil && i < len(replicas); i++ {
-				if r := &replicas[i]; r.Leader {
-					var log workload.Log
-					log, err = r.AsLeader().Read(ctx, cl)
-					logs[history.Partition{Topic: name, Index: r.Index}] = log.Records
-				}
+		err := eachReplica(ctx, cl, prefix+name, func(r *workload.Replica) error {
+			if !r.Leader {
+				return nil
 			}
-			if err != nil {
-				sleep(ctx, replicaPause)
-			}
+			log, err := r.AsLeader().Read(ctx, cl)
+			logs[history.Partition{Topic: name, Index: r.Index}] = log.Records
 			return err
 		})
 		if err != nil {

@@ -238,9 +238,7 @@ const probeInterval = 20 * time.Millisecond
 
 // probe writes to one partition all the time, one record after the other.
 func (p *producer) probe(at history.Partition) {
-	tick := time.NewTicker(probeInterval)
-	defer tick.Stop()
-	for {
+	every(p.stop, probeInterval, func() {
 		v, began := p.h.Sent(p.id), time.Now()
 		rec := &kgo.Record{Topic: at.Topic, Partition: at.Index, Value: []byte(v.String())}
 		err := p.cl.ProduceSync(p.ctx, rec).FirstErr()
@@ -248,12 +246,7 @@ func (p *producer) probe(at history.Partition) {
 		if err == nil {
 			p.gaps.Acked(at, time.Now())
 		}
-		select {
-		case <-tick.C:
-		case <-p.stop.Done():
-			return
-		}
-	}
+	})
 }
 
 // refusals counts the errors that clients received, by message.

@@ -52,9 +52,9 @@ func (c *consumers) start(ctx context.Context, members int, churn time.Duration,
 		})
 	}
 	if members > 0 {
-		c.wg.Go(c.watchCommits)
+		c.wg.Go(func() { c.watch(200*time.Millisecond, c.lookAtCommits) })
 	}
-	c.wg.Go(c.watchEnds)
+	c.wg.Go(func() { c.watch(retryPause, c.lookAtEnds) })
 }
 
 func (c *consumers) close() {
@@ -200,25 +200,17 @@ func (m *member) commit(ctx context.Context, cl *kgo.Client) {
 	})
 }
 
-// watchCommits polls the group's committed offsets, which must never decrease.
-func (c *consumers) watchCommits() {
+// watch calls look with a client of its own at each interval, until the consumers stop.
+func (c *consumers) watch(interval time.Duration, look func(*kgo.Client)) {
 	cl, err := c.target.Client()
 	if err != nil {
 		return
 	}
 	defer cl.Close()
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		c.lookAtCommits(cl)
-		select {
-		case <-tick.C:
-		case <-c.ctx.Done():
-			return
-		}
-	}
+	every(c.ctx, interval, func() { look(cl) })
 }
 
+// lookAtCommits records the group's committed offsets, which must never decrease.
 func (c *consumers) lookAtCommits(cl *kgo.Client) {
 	floors := make(map[history.Partition]int64)
 	for _, p := range c.target.Partitions() {
@@ -239,27 +231,13 @@ func (c *consumers) lookAtCommits(cl *kgo.Client) {
 	}
 }
 
-// watchEnds polls the high watermarks, which must never decrease.
-func (c *consumers) watchEnds() {
-	cl, err := c.target.Client()
-	if err != nil {
-		return
-	}
-	defer cl.Close()
-	tick := time.NewTicker(retryPause)
-	defer tick.Stop()
-	for {
-		ctx, cancel := context.WithTimeout(c.ctx, commitTimeout)
-		if ends, err := c.target.Ends(ctx, cl); err == nil {
-			for p, end := range ends {
-				c.h.Watermark("watcher", p, end)
-			}
-		}
-		cancel()
-		select {
-		case <-tick.C:
-		case <-c.ctx.Done():
-			return
+// lookAtEnds records the high watermarks, which must never decrease.
+func (c *consumers) lookAtEnds(cl *kgo.Client) {
+	ctx, cancel := context.WithTimeout(c.ctx, commitTimeout)
+	defer cancel()
+	if ends, err := c.target.Ends(ctx, cl); err == nil {
+		for p, end := range ends {
+			c.h.Watermark("watcher", p, end)
 		}
 	}
 }

@@ -51,7 +51,7 @@ func (r *runner) faults(ctx context.Context) error {
 			return err
 		}
 		switch {
-		case r.enough() || r.halted:
+		case closed(r.opts.Enough) || r.halted:
 			r.opts.Logf("ending the faults early, after %v of %v", time.Since(began).Round(time.Second), time.Duration(r.s.Duration))
 			return r.heal(ctx)
 		case ending != nil:
@@ -106,16 +106,6 @@ func (r *runner) earliest() *activeEvent {
 
 // superviseInterval is how often the run checks for nodes that have exited.
 const superviseInterval = 200 * time.Millisecond
-
-// enough reports whether the caller has asked to end the faults early.
-func (r *runner) enough() bool {
-	select {
-	case <-r.opts.Enough:
-		return true
-	default:
-		return false
-	}
-}
 
 // pauseUntil supervises the nodes until the given time, or until the faults end early.
 func (r *runner) pauseUntil(ctx context.Context, at time.Time) error {
@@ -212,10 +202,9 @@ func (r *runner) begin(ctx context.Context, e scenario.Event) error {
 		return nil
 	}
 	var err error
-	switch {
-	case e.Fault.Injected():
+	if e.Fault.Injected() {
 		err = r.injectSomewhere(ctx, h)
-	default:
+	} else {
 		err = r.strike(ctx, h)
 	}
 	if s := (skipped{}); errors.As(err, &s) {
@@ -568,10 +557,6 @@ func (r *runner) scanLogs() {
 	if r.cluster == nil {
 		return
 	}
-	seen := make(map[string]bool)
-	for _, v := range r.extra {
-		seen[v.Detail] = true
-	}
 	found := make(map[string]bool)
 	for line := range strings.Lines(r.cluster.Logs()) {
 		for _, bug := range bugs {
@@ -581,8 +566,8 @@ func (r *runner) scanLogs() {
 		}
 	}
 	for _, line := range slices.Sorted(maps.Keys(found)) {
-		if !seen[line] {
-			r.extra = append(r.extra, history.Violation{Kind: history.Bug, Detail: line})
+		if !slices.ContainsFunc(r.extra, func(v history.Violation) bool { return v.Detail == line }) {
+			r.violate(history.Bug, "%s", line)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"chronik/chaos/history"
@@ -17,12 +18,10 @@ import (
 // skips a node that is still recovering lost data, because that node is about to rejoin as a new
 // member.
 func (r *runner) saveDataDir(i int) error {
-	for f := range r.s.Faults {
-		if r.s.Faults[f].Fault == scenario.SetBack && r.nodes[i].partial.IsZero() {
-			return errors.Join(os.RemoveAll(r.backupDir(i)), os.CopyFS(r.backupDir(i), os.DirFS(r.cluster.Dir(i))))
-		}
+	if !r.nodes[i].partial.IsZero() || !slices.ContainsFunc(r.s.Faults, func(f scenario.Fault) bool { return f.Fault == scenario.SetBack }) {
+		return nil
 	}
-	return nil
+	return errors.Join(os.RemoveAll(r.backupDir(i)), os.CopyFS(r.backupDir(i), os.DirFS(r.cluster.Dir(i))))
 }
 
 func (r *runner) backupDir(i int) string { return r.cluster.Dir(i) + ".backup" }
@@ -120,10 +119,8 @@ func (r *runner) missingData(ctx context.Context, i int) string {
 	if err := r.replicated(d, make(map[place]bool)); err != nil {
 		return err.Error()
 	}
-	for n := range d.Shards {
-		if hasReplica(&d.Shards[n], r.cluster.ID(i)) {
-			return ""
-		}
+	if slices.ContainsFunc(d.Shards, func(s adminapi.Shard) bool { return hasReplica(&s, r.cluster.ID(i)) }) {
+		return ""
 	}
 	return "it has no replica"
 }

@@ -69,9 +69,7 @@ func (r *runner) requestChange(action string, node int, force bool) {
 	go func() {
 		defer close(c.done)
 		for n := 0; !r.attempt(ctx, c, admin[n%len(admin)]); n++ {
-			select {
-			case <-time.After(changePause):
-			case <-ctx.Done():
+			if sleep(ctx, changePause); ctx.Err() != nil {
 				return
 			}
 		}

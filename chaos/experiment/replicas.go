@@ -80,21 +80,25 @@ func (k *keyed) checkReplicas(ctx context.Context, limit time.Duration) error {
 	defer cancel()
 	for _, t := range k.topics {
 		end := k.h.End(t.Partition)
-		err := await(ctx, func() error {
-			replicas, err := workload.Replicas(ctx, cl, t.Topic)
-			for i := 0; err == nil && i < len(replicas); i++ {
-				err = k.checkReplica(ctx, cl, &replicas[i], end)
-			}
-			if err != nil {
-				sleep(ctx, replicaPause)
-			}
-			return err
-		})
-		if err != nil {
+		if err := eachReplica(ctx, cl, t.Topic, func(r *workload.Replica) error { return k.checkReplica(ctx, cl, r, end) }); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// eachReplica calls do for every replica of a topic. After an error it starts over, until ctx is done.
+func eachReplica(ctx context.Context, cl *kgo.Client, topic string, do func(*workload.Replica) error) error {
+	return await(ctx, func() error {
+		replicas, err := workload.Replicas(ctx, cl, topic)
+		for i := 0; err == nil && i < len(replicas); i++ {
+			err = do(&replicas[i])
+		}
+		if err != nil {
+			sleep(ctx, replicaPause)
+		}
+		return err
+	})
 }
 
 // checkReplica compares a replica with the history. It fails if the replica cannot be read up to end.

@@ -288,18 +288,15 @@ func (r *runner) startClients(ctx context.Context) error {
 	}
 	r.watched = make(chan struct{})
 	go r.watchLeaders(ctx, append([]string{}, r.target.Seeds...))
-	if err := r.awaitWrites(ctx, time.Now(), beginLimit); err != nil {
+	err := r.awaitWrites(ctx, time.Now(), beginLimit)
+	if err == nil && *r.s.Load.Consumers > 0 {
+		err = r.awaitCommits(ctx, beginLimit)
+	}
+	if err == nil && r.txns != nil {
+		err = r.txns.awaitCopies(ctx, beginLimit)
+	}
+	if err != nil {
 		return fmt.Errorf("before any fault: %w", err)
-	}
-	if *r.s.Load.Consumers > 0 {
-		if err := r.awaitCommits(ctx, beginLimit); err != nil {
-			return fmt.Errorf("before any fault: %w", err)
-		}
-	}
-	if r.txns != nil {
-		if err := r.txns.awaitCopies(ctx, beginLimit); err != nil {
-			return fmt.Errorf("before any fault: %w", err)
-		}
 	}
 	r.gaps.Begin()
 	return nil
@@ -342,9 +339,8 @@ const leadersInterval = 500 * time.Millisecond
 // watchLeaders samples partition leadership for the report, from any node that responds.
 func (r *runner) watchLeaders(ctx context.Context, seeds []string) {
 	defer close(r.watched)
-	tick := time.NewTicker(leadersInterval)
-	defer tick.Stop()
-	for n := 0; ; n++ {
+	n := 0
+	every(r.prod.stop, leadersInterval, func() {
 		for i := range seeds {
 			ask, cancel := context.WithTimeout(ctx, leadersInterval)
 			leaders, err := r.target.Leaders(ask, seeds[(n+i)%len(seeds)])
@@ -363,12 +359,8 @@ func (r *runner) watchLeaders(ctx context.Context, seeds []string) {
 			r.line.led(l)
 			break
 		}
-		select {
-		case <-tick.C:
-		case <-r.prod.stop.Done():
-			return
-		}
-	}
+		n++
+	})
 }
 
 // awaitWrites waits until every probed partition has acknowledged a record after since.
@@ -402,6 +394,20 @@ func await(ctx context.Context, check func() error) error {
 		case <-tick.C:
 		case <-ctx.Done():
 			return last
+		}
+	}
+}
+
+// every calls do immediately and then at each interval, until ctx is done.
+func every(ctx context.Context, interval time.Duration, do func()) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		do()
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
 		}
 	}
 }

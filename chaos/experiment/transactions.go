@@ -80,10 +80,7 @@ func (x *transactions) lives(until context.Context, wg *sync.WaitGroup, seed uin
 			life, end := context.WithTimeout(x.ctx, txnLife/2+time.Duration(rng.Int64N(int64(txnLife))))
 			if err := work(life, rng, opts); err != nil && life.Err() == nil {
 				x.refused.add(err)
-				select {
-				case <-time.After(retryPause):
-				case <-life.Done():
-				}
+				sleep(life, retryPause)
 			}
 			end()
 		}
@@ -101,10 +98,7 @@ func (x *transactions) write(life context.Context, rng *rand.Rand, opts []kgo.Op
 		if err := x.writeOne(life, rng, cl); err != nil {
 			return err
 		}
-		select {
-		case <-time.After(txnPause):
-		case <-life.Done():
-		}
+		sleep(life, txnPause)
 	}
 	return nil
 }

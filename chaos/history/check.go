@@ -20,17 +20,9 @@ func (h *History) Check(logs map[Partition][]Entry) []Violation {
 	defer h.mu.Unlock()
 	noted := len(h.violations)
 	c := checker{h: h, seen: make(map[Value]place)}
-	partitions := make([]Partition, 0, len(logs))
-	for p := range logs {
-		partitions = append(partitions, p)
-	}
-	for p := range h.partitions {
-		if _, ok := logs[p]; !ok {
-			partitions = append(partitions, p)
-		}
-	}
+	partitions := slices.AppendSeq(slices.Collect(maps.Keys(logs)), maps.Keys(h.partitions))
 	slices.SortFunc(partitions, comparePartitions)
-	for _, p := range partitions {
+	for _, p := range slices.Compact(partitions) {
 		c.log(p, logs[p])
 		c.told(p, logs[p])
 	}

@@ -2,6 +2,7 @@ package history
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 )
@@ -150,10 +151,5 @@ func (t *Transactions) places(logs map[Partition][]Entry, violate func(Kind, Par
 }
 
 func sortedPartitions(logs map[Partition][]Entry) []Partition {
-	out := make([]Partition, 0, len(logs))
-	for p := range logs {
-		out = append(out, p)
-	}
-	slices.SortFunc(out, comparePartitions)
-	return out
+	return slices.SortedFunc(maps.Keys(logs), comparePartitions)
 }

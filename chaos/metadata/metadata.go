@@ -15,6 +15,7 @@
 package metadata
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -117,12 +118,7 @@ func (l *Log) Settled(topic string, a Answer) {
 func (l *Log) Topics() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	names := make([]string, 0, len(l.topics))
-	for name := range l.topics {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
+	return slices.Sorted(maps.Keys(l.topics))
 }
 
 func (l *Log) add(topic string, r request, call, end int64, a Answer) *porcupine.Operation {

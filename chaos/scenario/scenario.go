@@ -295,12 +295,8 @@ func orDefault(p **int, n int) {
 }
 
 func (s *Scenario) fill() {
-	if s.Nodes == 0 {
-		s.Nodes = 3
-	}
-	if s.Duration == 0 {
-		s.Duration = Duration(20 * time.Second)
-	}
+	s.Nodes = cmp.Or(s.Nodes, 3)
+	s.Duration = cmp.Or(s.Duration, Duration(20*time.Second))
 	if len(s.Topics) == 0 {
 		s.Topics = map[string]int32{"orders": 6}
 	}
@@ -311,38 +307,18 @@ func (s *Scenario) fill() {
 	orDefault(&l.Once, 1)
 	orDefault(&l.Consumers, 2)
 	orDefault(&s.Limits.Down, (s.Nodes-1)/2)
-	if l.Rate == 0 {
-		l.Rate = 400
-	}
-	if l.RecordBytes == 0 {
-		l.RecordBytes = 200
-	}
-	if s.Limits.Unavailable == 0 {
-		s.Limits.Unavailable = Duration(30 * time.Second)
-	}
-	if s.Limits.Recover == 0 {
-		s.Limits.Recover = Duration(time.Minute)
-	}
-	if s.Limits.Resume == 0 {
-		s.Limits.Resume = s.Limits.Recover
-	}
-	if s.Limits.Stable == 0 {
-		s.Limits.Stable = Duration(15 * time.Second)
-	}
-	if s.Limits.MinRecords == 0 {
-		s.Limits.MinRecords = 100
-	}
+	l.Rate = cmp.Or(l.Rate, 400)
+	l.RecordBytes = cmp.Or(l.RecordBytes, 200)
+	s.Limits.Unavailable = cmp.Or(s.Limits.Unavailable, Duration(30*time.Second))
+	s.Limits.Recover = cmp.Or(s.Limits.Recover, Duration(time.Minute))
+	s.Limits.Resume = cmp.Or(s.Limits.Resume, s.Limits.Recover)
+	s.Limits.Stable = cmp.Or(s.Limits.Stable, Duration(15*time.Second))
+	s.Limits.MinRecords = cmp.Or(s.Limits.MinRecords, 100)
 	for i := range s.Faults {
 		f := &s.Faults[i]
-		if f.Node == "" {
-			f.Node = "any"
-		}
-		if f.For == (Range{}) {
-			f.For = Range{time.Second, 3 * time.Second}
-		}
-		if f.First == 0 {
-			f.First = f.Every
-		}
+		f.Node = cmp.Or(f.Node, "any")
+		f.For = cmp.Or(f.For, Range{time.Second, 3 * time.Second})
+		f.First = cmp.Or(f.First, f.Every)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -54,14 +55,7 @@ func (t *Target) Options(opts ...kgo.Opt) []kgo.Opt {
 }
 
 // Names returns the topics' names, sorted.
-func (t *Target) Names() []string {
-	names := make([]string, 0, len(t.Topics))
-	for name := range t.Topics {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
-}
+func (t *Target) Names() []string { return slices.Sorted(maps.Keys(t.Topics)) }
 
 // Partitions returns all partitions, by topic and index.
 func (t *Target) Partitions() []history.Partition {

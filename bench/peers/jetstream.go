@@ -43,49 +43,31 @@ func jetStreamConfig(i int, client, routes []string, dataDir string) string {
 }
 
 // startJetStream starts a cluster in a new directory below work.
-func startJetStream(ctx context.Context, work, bin string, nodes int) (_ *server, err error) {
-	dir, err := os.MkdirTemp(work, "jetstream-")
-	if err != nil {
-		return nil, err
-	}
-	ds := &daemons{dir: dir}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, ds.close())
-		}
-	}()
-	addrs, err := freePorts(2 * nodes)
-	if err != nil {
-		return nil, err
-	}
-	client, routes := addrs[:nodes], addrs[nodes:]
-	var configs []string
-	for i := range nodes {
-		file := filepath.Join(dir, fmt.Sprintf("nats-%d.conf", i))
-		configs = append(configs, jetStreamConfig(i, client, routes, filepath.Join(dir, fmt.Sprintf("data-%d", i))))
-		if err := os.WriteFile(file, []byte(configs[i]), 0o600); err != nil {
-			return nil, err
-		}
-		d, err := startDaemon(dir, fmt.Sprintf("nats-%d", i), filepath.Join(bin, "nats-server"), "-c", file)
-		if err != nil {
-			return nil, err
-		}
-		ds.all = append(ds.all, d)
-	}
-	err = ds.await(ctx, func(ctx context.Context) error {
-		for _, addr := range client {
-			nc, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
+func startJetStream(ctx context.Context, work, bin string, nodes int) (*server, error) {
+	return startCluster(work, "jetstream", nodes, func(ds *daemons, s *server, routes []string) error {
+		for i := range nodes {
+			file := filepath.Join(ds.dir, fmt.Sprintf("nats-%d.conf", i))
+			s.configs = append(s.configs, jetStreamConfig(i, s.bootstrap, routes, filepath.Join(ds.dir, fmt.Sprintf("data-%d", i))))
+			if err := os.WriteFile(file, []byte(s.configs[i]), 0o600); err != nil {
+				return err
+			}
+			d, err := startDaemon(ds.dir, fmt.Sprintf("nats-%d", i), filepath.Join(bin, "nats-server"), "-c", file)
 			if err != nil {
 				return err
 			}
-			nc.Close()
+			ds.all = append(ds.all, d)
 		}
-		return nil
+		return ds.await(ctx, func(ctx context.Context) error {
+			for _, addr := range s.bootstrap {
+				nc, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
+				if err != nil {
+					return err
+				}
+				nc.Close()
+			}
+			return nil
+		})
 	})
-	if err != nil {
-		return nil, err
-	}
-	return &server{bootstrap: client, configs: configs, pids: ds.pids, close: ds.close}, nil
 }
 
 // loadJetStream runs one job with JetStream's own client.

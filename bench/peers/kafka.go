@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	_ "embed"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -77,46 +76,30 @@ func kafkaProperties(i int, client, quorum []string, dataDir string, settings ma
 }
 
 // startKafka starts a cluster of Kafka nodes in a new directory below work.
-func startKafka(ctx context.Context, work, libs string, nodes int, settings map[string]string, e *encryption) (_ *server, err error) {
-	dir, err := os.MkdirTemp(work, "kafka-")
-	if err != nil {
-		return nil, err
-	}
-	ds := &daemons{dir: dir}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, ds.close())
-		}
-	}()
-	addrs, err := freePorts(2 * nodes)
-	if err != nil {
-		return nil, err
-	}
-	client, quorum := addrs[:nodes], addrs[nodes:]
+func startKafka(ctx context.Context, work, libs string, nodes int, settings map[string]string, e *encryption) (*server, error) {
 	var id [16]byte
 	rand.Read(id[:])
 	java := append(append([]string{"java"}, kafkaJVM...), "-cp", filepath.Join(libs, "*"))
-	var configs []string
-	for i := range nodes {
-		file := filepath.Join(dir, fmt.Sprintf("server-%d.properties", i))
-		configs = append(configs, kafkaProperties(i, client, quorum, filepath.Join(dir, fmt.Sprintf("data-%d", i)), settings, e))
-		if err := os.WriteFile(file, []byte(configs[i]), 0o600); err != nil {
-			return nil, err
+	return startCluster(work, "kafka", nodes, func(ds *daemons, s *server, quorum []string) error {
+		s.encryption = e
+		for i := range nodes {
+			file := filepath.Join(ds.dir, fmt.Sprintf("server-%d.properties", i))
+			s.configs = append(s.configs, kafkaProperties(i, s.bootstrap, quorum, filepath.Join(ds.dir, fmt.Sprintf("data-%d", i)), settings, e))
+			if err := os.WriteFile(file, []byte(s.configs[i]), 0o600); err != nil {
+				return err
+			}
+			format := append(slices.Clone(java), "kafka.tools.StorageTool", "format", clusterID(id), "-c", file)
+			if _, err := command(ctx, ds.dir, format...); err != nil {
+				return err
+			}
+			d, err := startDaemon(ds.dir, fmt.Sprintf("kafka-%d", i), append(slices.Clone(java), "kafka.Kafka", file)...)
+			if err != nil {
+				return err
+			}
+			ds.all = append(ds.all, d)
 		}
-		format := append(slices.Clone(java), "kafka.tools.StorageTool", "format", clusterID(id), "-c", file)
-		if _, err := command(ctx, dir, format...); err != nil {
-			return nil, err
-		}
-		d, err := startDaemon(dir, fmt.Sprintf("kafka-%d", i), append(slices.Clone(java), "kafka.Kafka", file)...)
-		if err != nil {
-			return nil, err
-		}
-		ds.all = append(ds.all, d)
-	}
-	if err := ds.await(ctx, func(ctx context.Context) error { return brokersUp(ctx, client, e) }); err != nil {
-		return nil, err
-	}
-	return &server{bootstrap: client, configs: configs, pids: ds.pids, close: ds.close, encryption: e}, nil
+		return ds.await(ctx, func(ctx context.Context) error { return brokersUp(ctx, s.bootstrap, e) })
+	})
 }
 
 // brokersUp fails unless all brokers of a cluster know each other.

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -74,6 +75,25 @@ type daemons struct {
 	all []*daemon
 }
 
+// startCluster makes a directory below work, reserves a client and a cluster address for each node,
+// and calls start, which adds the daemons to ds and waits for them. A failure leaves nothing behind.
+func startCluster(work, name string, nodes int, start func(ds *daemons, s *server, cluster []string) error) (*server, error) {
+	addrs, err := freePorts(2 * nodes)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp(work, name+"-")
+	if err != nil {
+		return nil, err
+	}
+	ds := &daemons{dir: dir}
+	s := &server{bootstrap: addrs[:nodes], pids: ds.pids, close: ds.close}
+	if err := start(ds, s, addrs[nodes:]); err != nil {
+		return nil, errors.Join(err, ds.close())
+	}
+	return s, nil
+}
+
 // pids returns the processes.
 func (ds *daemons) pids() []int {
 	var pids []int
@@ -85,16 +105,11 @@ func (ds *daemons) pids() []int {
 
 // close stops all processes and removes their data.
 func (ds *daemons) close() error {
-	done := make(chan struct{})
+	var wg sync.WaitGroup
 	for _, d := range ds.all {
-		go func() {
-			d.stop()
-			done <- struct{}{}
-		}()
+		wg.Go(d.stop)
 	}
-	for range ds.all {
-		<-done
-	}
+	wg.Wait()
 	return os.RemoveAll(ds.dir)
 }
 

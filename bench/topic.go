@@ -19,7 +19,7 @@ import (
 const leaderPoll = 50 * time.Millisecond
 
 // openTopic creates the run's topic or looks up the configured one, and records its end offsets.
-func (r *run) openTopic(ctx context.Context) error {
+func (r *run) openTopic(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
 	if r.topic = r.cfg.Topic; r.topic == "" {
@@ -38,12 +38,8 @@ func (r *run) openTopic(ctx context.Context) error {
 	if err := r.awaitLeaders(ctx); err != nil {
 		return err
 	}
-	ends, err := r.ends(ctx)
-	if err != nil {
-		return err
-	}
-	r.start = ends
-	return nil
+	r.start, err = r.ends(ctx)
+	return err
 }
 
 // awaitLeaders waits until each partition of the topic has a leader.

@@ -338,12 +338,10 @@ func (r *run) breakAndMend(ctx context.Context, rec *recorder) (string, error) {
 
 // sleepUntil waits for a moment of the run. It returns false if ctx ends.
 func (r *run) sleepUntil(ctx context.Context, at time.Duration) bool {
-	timer := time.NewTimer(at - time.Since(r.began))
-	defer timer.Stop()
 	select {
 	case <-ctx.Done():
 		return false
-	case <-timer.C:
+	case <-time.After(at - time.Since(r.began)):
 		return true
 	}
 }

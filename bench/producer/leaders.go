@@ -43,12 +43,10 @@ func (p *Producer) findLeaders(ctx context.Context) {
 
 // sleep returns false if ctx ended.
 func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
 	select {
 	case <-ctx.Done():
 		return false
-	case <-t.C:
+	case <-time.After(d):
 		return true
 	}
 }

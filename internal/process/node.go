@@ -34,23 +34,31 @@ type Node struct {
 // Start starts a node without waiting for it. The node is killed when ctx is canceled.
 func Start(ctx context.Context, opts Options) (*Node, error) {
 	args := append(append([]string{}, opts.Command[1:]...), "start", "--log-format", "json")
-	n := &Node{
-		cmd:   exec.CommandContext(ctx, opts.Command[0], append(args, opts.Flags...)...),
-		ready: make(chan struct{}), exited: make(chan struct{}),
-	}
+	return StartCommand(exec.CommandContext(ctx, opts.Command[0], append(args, opts.Flags...)...))
+}
+
+// StartCommand is like [Start] for a command from exec.CommandContext. If the caller has set
+// cmd.Stdout, the ready line is not read. If it has set cmd.Stderr, no log is kept and
+// [Node.Reload] has no effect.
+func StartCommand(cmd *exec.Cmd) (n *Node, err error) {
+	n = &Node{cmd: cmd, ready: make(chan struct{}), exited: make(chan struct{})}
 	n.cmd.SysProcAttr = ownGroup()
-	stdout, err := n.cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
+	var stdout io.Reader = strings.NewReader("")
+	if cmd.Stdout == nil {
+		if stdout, err = cmd.StdoutPipe(); err != nil {
+			return nil, err
+		}
 	}
 	n.cmd.Cancel = func() error {
 		n.killGroup()
 		return nil
 	}
 	n.log.began = make(chan struct{})
-	n.cmd.Stderr = &n.log
+	if cmd.Stderr == nil {
+		cmd.Stderr = &n.log
+	}
 	if err := n.cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start %s: %w", opts.Command[0], err)
+		return nil, fmt.Errorf("start %s: %w", cmd.Args[0], err)
 	}
 	go n.watch(stdout)
 	return n, nil
@@ -120,6 +128,12 @@ func (n *Node) Pid() int { return n.cmd.Process.Pid }
 
 // Exited returns a channel that is closed when the process has exited.
 func (n *Node) Exited() <-chan struct{} { return n.exited }
+
+// Wait waits for the exit and returns the exit code, or -1 if a signal ended the process.
+func (n *Node) Wait() int {
+	<-n.exited
+	return n.cmd.ProcessState.ExitCode()
+}
 
 // Running reports whether the process has not exited.
 func (n *Node) Running() bool {
@@ -192,8 +206,11 @@ func (n *Node) Reload() {
 	}()
 }
 
+// Signal sends s to the process. It fails if the process has exited.
+func (n *Node) Signal(s syscall.Signal) error { return n.cmd.Process.Signal(s) }
+
 // signal ignores errors: if the process has exited, Wait reports it.
-func (n *Node) signal(s syscall.Signal) { _ = n.cmd.Process.Signal(s) }
+func (n *Node) signal(s syscall.Signal) { _ = n.Signal(s) }
 
 // tail keeps at least the last tailBytes written to it.
 type tail struct {

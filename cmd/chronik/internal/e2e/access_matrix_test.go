@@ -3,17 +3,16 @@
 package e2e
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/base64"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -66,11 +65,11 @@ var waysToSecure = map[string]func(c *matrixCluster){
 	},
 	"rolling migration": func(c *matrixCluster) {
 		dirs := []string{c.t.TempDir(), c.t.TempDir()}
-		c.nodes = append(c.nodes, startNode(c.t, dirs[0], nil))
-		c.nodes = append(c.nodes, startNode(c.t, dirs[1], nil, c.join(0)...))
+		c.nodes = append(c.nodes, startNode(c.t, dirs[0]))
+		c.nodes = append(c.nodes, startNode(c.t, dirs[1], c.join(0)...))
 		bundle := c.newBundle()
 		for _, dir := range dirs {
-			require.Zero(c.t, c.nodes[0].stop(c.t, syscall.SIGTERM))
+			c.nodes[0].stop(c.t)
 			c.nodes = c.nodes[1:]
 			c.start(dir, slices.Concat(bundle, c.join(0), []string{"--cluster-tls-optional"})...)
 		}
@@ -118,22 +117,20 @@ func TestPrincipalWithoutACLsCanDoNothing(t *testing.T) {
 	}
 }
 
-func (c *matrixCluster) start(dir string, flags ...string) *node {
-	n := startNode(c.t, dir, nil, append([]string{
+func (c *matrixCluster) start(dir string, flags ...string) {
+	n := startNode(c.t, dir, append([]string{
 		"--listeners", "SASL_SSL://127.0.0.1:0,SSL://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,PLAINTEXT://127.0.0.1:0",
 		"--kafka-tls-client-ca", c.ca.File, "--kafka-tls-client-optional",
 		"--oauth-jwks", c.issuer.Config().JWKS, "--oauth-issuer", oauthtest.Name, "--oauth-audience", oauthtest.Audience,
 	}, flags...)...)
-	n.ready["kafka.SASL_SSL"] = n.ready["kafka"]
 	c.nodes = append(c.nodes, n)
-	return n
 }
 
 func (c *matrixCluster) adminCA(flags ...string) []string {
 	return slices.Clip(append(flags, "--admin-tls-client-ca", c.ca.File))
 }
 
-func (c *matrixCluster) join(i int) []string { return []string{"--join", c.nodes[i].ready["gossip"]} }
+func (c *matrixCluster) join(i int) []string { return []string{"--join", c.nodes[i].Fact("gossip")} }
 
 // run runs a command as the super user.
 func (c *matrixCluster) run(args ...string) string {
@@ -141,37 +138,34 @@ func (c *matrixCluster) run(args ...string) string {
 	n := c.nodes[0]
 	cmd := command(c.t, nil, slices.Concat(args, c.admin)...)
 	if args[0] != "secure" {
-		cmd.Args = append(cmd.Args, "--bootstrap", n.ready["kafka"])
+		cmd.Args = append(cmd.Args, "--bootstrap", n.Fact("kafka"))
 	}
 	return runCommand(c.t, cmd, "").ok(c.t).out
 }
 
 func (c *matrixCluster) invite() {
-	token := c.run("secure", "invite", "--admin", c.nodes[0].ready["admin"])
+	token := c.run("secure", "invite", "--admin", c.nodes[0].Fact("admin"))
 	c.start(c.t.TempDir(), c.adminCA("--secure-token", strings.TrimSpace(token))...)
 }
 
 // newBundle generates a bundle and returns the flags that start a node with it.
 func (c *matrixCluster) newBundle() []string {
-	dir := filepath.Join(c.t.TempDir(), "bundle")
-	chronik(c.t, "", "secure", "init", "--dir", dir).ok(c.t)
-	c.useBundle(dir)
-	return c.adminCA("--secure-bundle", filepath.Join(dir, "cluster.bundle"))
+	bundle := initBundle(c.t).Bundle
+	c.useBundle(filepath.Dir(bundle))
+	return c.adminCA("--secure-bundle", bundle)
 }
 
 func (c *matrixCluster) useBundle(dir string) {
-	ca, err := os.ReadFile(filepath.Join(dir, "ca.pem"))
-	require.NoError(c.t, err)
-	require.True(c.t, c.roots.AppendCertsFromPEM(ca))
+	require.True(c.t, c.roots.AppendCertsFromPEM([]byte(readFile(c.t, dir, "ca.pem"))))
 	c.admin, c.migrating, c.adminTLS = []string{"--command-config", filepath.Join(dir, "admin.properties")}, true, true
 }
 
 // withSuperUser creates a user on an unsecured node, restarts it with --super-users and adds a node.
 func (c *matrixCluster) withSuperUser(flags []string) {
 	dir, password := c.t.TempDir(), writeText(c.t, "secret")
-	open := startNode(c.t, dir, nil)
+	open := startNode(c.t, dir)
 	open.chronik(c.t, "", "user", "create", "admin", "--password-file", password).ok(c.t)
-	require.Zero(c.t, open.stop(c.t, syscall.SIGTERM))
+	open.stop(c.t)
 	own := c.ca.Issue(c.t, pkix.Name{CommonName: "node"}, 365*24*time.Hour)
 	flags = append(flags, "--kafka-tls-cert", own.Cert, "--kafka-tls-key", own.Key)
 	c.start(dir, append(slices.Clone(flags), "--super-users", "User:admin")...)
@@ -200,6 +194,7 @@ func (c *matrixCluster) callers() (all []matrixCaller) {
 	user, tlsConfigs := scram.Auth{User: "stranger", Pass: "p"}, c.tlsConfigs()
 	for i, n := range c.nodes {
 		for _, listener := range []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} {
+			addr := cmp.Or(n.Fact("kafka."+listener), n.Fact("kafka")) // the first listener has no name in the ready line
 			transports, mechanisms := map[string]*tls.Config{"no TLS": nil}, []sasl.Mechanism{nil}
 			if strings.HasSuffix(listener, "SSL") {
 				transports = tlsConfigs
@@ -213,14 +208,11 @@ func (c *matrixCluster) callers() (all []matrixCaller) {
 			for transport, config := range transports {
 				for _, m := range mechanisms {
 					name := fmt.Sprintf("node %d, %s, %s", i+1, listener, transport)
-					opts := []kgo.Opt{kgo.SeedBrokers(n.ready["kafka."+listener]), kgo.DialTLSConfig(config), kgo.DisableClientMetrics()}
+					opts := []kgo.Opt{kgo.DialTLSConfig(config), kgo.DisableClientMetrics()}
 					if m != nil {
 						name, opts = name+", "+m.Name(), append(opts, kgo.SASL(m))
 					}
-					client, err := kgo.NewClient(opts...)
-					require.NoError(c.t, err)
-					c.t.Cleanup(client.Close)
-					all = append(all, matrixCaller{name, listener, client.SeedBrokers()[0]})
+					all = append(all, matrixCaller{name, listener, newClient(c.t, addr, opts...).SeedBrokers()[0]})
 				}
 			}
 		}
@@ -302,7 +294,7 @@ func (c *matrixCluster) requireAdminAPIDenies() {
 				}
 				for _, route := range []string{"GET /", "GET /metrics", "GET /api/v1/topics", "GET /debug/pprof/", "POST /api/v1/policy", "POST /api/v1/invitations"} {
 					method, path, _ := strings.Cut(route, " ")
-					req, err := http.NewRequestWithContext(c.t.Context(), method, scheme+"://"+n.ready["admin"]+path, strings.NewReader("{}"))
+					req, err := http.NewRequestWithContext(c.t.Context(), method, scheme+"://"+n.Fact("admin")+path, strings.NewReader("{}"))
 					require.NoError(c.t, err)
 					req.Header.Set("Content-Type", "application/json")
 					if authorization != "" {

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,16 +18,16 @@ func TestACLCommands(t *testing.T) {
 	dir := t.TempDir()
 	listeners := []string{"--listeners", "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"}
 	password := writeText(t, "secret")
-	n := startNode(t, dir, nil, listeners...)
+	n := startNode(t, dir, listeners...)
 	n.chronik(t, "", "acl", "list").fails(t, cli.ExitFailure, "--super-users")
 	for _, user := range []string{"admin", "bob"} {
 		n.chronik(t, "", "user", "create", user, "--password-file", password).ok(t)
 	}
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 
-	n = startNode(t, dir, nil, append(listeners, "--super-users", "User:admin")...)
+	n = startNode(t, dir, append(listeners, "--super-users", "User:admin")...)
 	as := func(user string, args ...string) []string {
-		return append(args, "--bootstrap", n.ready["kafka.SASL_PLAINTEXT"], "--sasl-user", user, "--sasl-password-file", password)
+		return append(args, "--bootstrap", n.Fact("kafka.SASL_PLAINTEXT"), "--sasl-user", user, "--sasl-password-file", password)
 	}
 	admin := func(args ...string) []string { return as("admin", args...) }
 	n.chronik(t, "a\n", admin("produce", "orders-eu")...).ok(t)

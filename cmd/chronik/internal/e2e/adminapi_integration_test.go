@@ -5,9 +5,8 @@ package e2e
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"io"
+	"encoding/base64"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -25,7 +24,7 @@ func TestMonitoringUserAtTheAdminAPI(t *testing.T) {
 	t.Parallel()
 	const user, password = "team:monitor", "pass:word"
 	dir := t.TempDir()
-	n := startNode(t, dir, nil, "--secure")
+	n := startNode(t, dir, "--secure")
 	admin := func(args ...string) {
 		n.chronik(t, "record\n", append(args, "--command-config", filepath.Join(dir, "secure", "admin.properties"))...).ok(t)
 	}
@@ -36,23 +35,11 @@ func TestMonitoringUserAtTheAdminAPI(t *testing.T) {
 	}
 	admin("consume", "orders", "--from-beginning", "--until-end", "--group", "payroll-readers")
 
-	ca, err := os.ReadFile(filepath.Join(dir, "secure", "ca.pem"))
-	require.NoError(t, err)
-	trusted := x509.NewCertPool()
-	require.True(t, trusted.AppendCertsFromPEM(ca))
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trusted}}}
-	defer client.CloseIdleConnections()
-	get := func(path, password string, status int) string {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+n.ready["admin"]+path, nil)
-		require.NoError(t, err)
-		req.SetBasicAuth(user, password)
-		resp, err := client.Do(req)
-		require.NoError(t, err)
-		defer resp.Body.Close()
-		body, err := io.ReadAll(resp.Body)
-		require.NoError(t, err)
-		require.Equal(t, status, resp.StatusCode, "%s: %s", path, body)
-		return string(body)
+	trust := trusting(t, dir, "secure", "ca.pem")
+	get := func(path, password string, want int) string {
+		status, body := httpGet(t, "https://"+n.Fact("admin")+path, trust, "Basic "+base64.StdEncoding.EncodeToString([]byte(user+":"+password)))
+		require.Equal(t, want, status, "%s: %s", path, body)
+		return body
 	}
 	require.Eventually(t, func() bool {
 		metrics := get("/metrics", password, http.StatusOK)
@@ -76,12 +63,20 @@ func TestMonitoringUserAtTheAdminAPI(t *testing.T) {
 // Goal: --tls fails at an admin API without TLS, and --admin-plaintext reaches it.
 func TestCommandsDoNotFallBackToHTTP(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, t.TempDir(), nil)
-	admin, config := "--admin="+n.ready["admin"], "--command-config="+writeText(t, "security.protocol=SSL\n")
+	n := startNode(t, t.TempDir())
+	admin, config := "--admin="+n.Fact("admin"), "--command-config="+writeText(t, "security.protocol=SSL\n")
 	for _, command := range [][]string{{"cluster", "status"}, {"doctor", "check"}, {"doctor", "ready"}} {
 		n.chronik(t, "", append(command, admin, "--tls")...).fails(t, cli.ExitFailure, "does not serve TLS")
 		n.chronik(t, "", append(command, admin, config, "--admin-plaintext")...).ok(t)
 	}
 	n.chronik(t, "", "cluster", "status", admin, config).fails(t, cli.ExitFailure, "--admin-plaintext")
 	n.chronik(t, "", "cluster", "status", admin, "--tls", "--admin-plaintext").fails(t, cli.ExitUsage, "only one of")
+}
+
+// trusting returns TLS settings that trust the CAs in a file.
+func trusting(t *testing.T, path ...string) *tls.Config {
+	t.Helper()
+	roots := x509.NewCertPool()
+	require.True(t, roots.AppendCertsFromPEM([]byte(readFile(t, path...))))
+	return &tls.Config{RootCAs: roots}
 }

@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"path/filepath"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,14 +17,13 @@ import (
 // still opens in its own cluster.
 func TestUsersFromBeforeTheBundleAreRestored(t *testing.T) {
 	t.Parallel()
-	dir, secure := t.TempDir(), filepath.Join(t.TempDir(), "secure")
+	dir, secure := t.TempDir(), initBundle(t)
 	early, late := filepath.Join(t.TempDir(), "early"), filepath.Join(t.TempDir(), "late")
-	chronik(t, "", "secure", "init", "--dir", secure).ok(t)
-	secured := []string{"--secure-bundle", filepath.Join(secure, "cluster.bundle"), "--listeners", "SASL_SSL://127.0.0.1:0"}
+	secured := []string{"--secure-bundle", secure.Bundle, "--listeners", "SASL_SSL://127.0.0.1:0"}
 
-	n := startNode(t, dir, nil)
+	n := startNode(t, dir)
 	as := func(user, password string, args ...string) result {
-		return n.chronik(t, "", append(args, "--bootstrap", n.ready["kafka"], "--tls-ca", filepath.Join(secure, "ca.pem"),
+		return n.chronik(t, "", append(args, "--bootstrap", n.Fact("kafka"), "--tls-ca", secure.Authority,
 			"--sasl-mechanism", "PLAIN", "--sasl-user", user, "--sasl-password-file", writeText(t, password))...)
 	}
 	n.chronik(t, "", "topic", "create", "orders").ok(t)
@@ -36,14 +34,14 @@ func TestUsersFromBeforeTheBundleAreRestored(t *testing.T) {
 	n.chronik(t, "", "backup", early).ok(t)
 	n.chronik(t, "", "user", "delete", "alice", "--yes").ok(t)
 	n.chronik(t, "", "topic", "delete", "orders", "--yes").ok(t)
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 
-	n = startNode(t, dir, nil, append(secured, "--super-users", "User:ops")...)
+	n = startNode(t, dir, append(secured, "--super-users", "User:ops")...)
 	require.Equal(t, 1, into[engine.Restored](t, as("ops", "secret", "restore", early, "--json").ok(t)).Users)
 	as("ops", "secret", "backup", late).ok(t)
 
-	n = startNode(t, t.TempDir(), nil, secured...)
-	back := n.chronik(t, "", "restore", late, "--json", "--bootstrap", n.ready["kafka"], "--command-config", filepath.Join(secure, "admin.properties"))
+	n = startNode(t, t.TempDir(), secured...)
+	back := n.chronik(t, "", "restore", late, "--json", "--bootstrap", n.Fact("kafka"), "--command-config", secure.Client)
 	require.Equal(t, 2, into[engine.Restored](t, back.ok(t)).Users)
 	as("alice", "new", "topic", "list").ok(t)
 	as("alice", "old", "topic", "list").fails(t, cli.ExitFailure, "wrong")

@@ -26,9 +26,7 @@ import (
 func ownNode(t *testing.T) (*kgo.Client, *kadm.Client, func(args ...string) result) {
 	t.Helper()
 	addr := embedded.StartTest(t).Addr()
-	c, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	require.NoError(t, err)
-	t.Cleanup(c.Close)
+	c := newClient(t, addr, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	return c, kadm.NewClient(c), func(args ...string) result {
 		t.Helper()
 		return chronik(t, "", append(args, "--bootstrap", addr)...)
@@ -217,10 +215,7 @@ func TestDamagedCopiesAreNotRestored(t *testing.T) {
 	run("restore", dir).fails(t, cli.ExitFailure, "has no complete backup")
 	run("restore", filepath.Join(dir, "nowhere")).fails(t, cli.ExitFailure, "nowhere does not exist")
 	file := gappy(t, dir)
-	text, err := os.ReadFile(file)
-	require.NoError(t, err)
-	text[len(text)-3] ^= 1
-	require.NoError(t, os.WriteFile(file, text, 0o600))
+	flipBit(t, file, len(readFile(t, file))-3)
 	run("restore", dir).fails(t, cli.ExitFailure, "is corrupt: checksum mismatch")
 	run("backup", dir, "--check").fails(t, cli.ExitFailure, "1 of 1 backups are corrupt")
 	topics, err := a.ListTopics(context.Background())

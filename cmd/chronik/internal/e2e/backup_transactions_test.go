@@ -20,11 +20,8 @@ import (
 // txnClient returns a transactional client of the same cluster as c.
 func txnClient(t *testing.T, c *kgo.Client, id string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	seeds := kgo.SeedBrokers(c.OptValue(kgo.SeedBrokers).([]string)...)
-	client, err := kgo.NewClient(append(opts, seeds, kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute))...)
-	require.NoError(t, err)
-	t.Cleanup(client.Close)
-	return client
+	addr := c.OptValue(kgo.SeedBrokers).([]string)[0]
+	return newClient(t, addr, append(opts, kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute))...)
 }
 
 func valuesOf(t *testing.T, run func(args ...string) result, topic string) []string {

@@ -19,24 +19,19 @@ import (
 func TestBackupBringsUsersAndRules(t *testing.T) {
 	t.Parallel()
 	type client = func(user, password string, args ...string) result
-	bundle := func() string {
-		dir := filepath.Join(t.TempDir(), "new")
-		chronik(t, "", "secure", "init", "--dir", dir).ok(t)
-		return dir
-	}
-	start := func(bundle string) (admin func(args ...string) result, as client) {
-		n := startNode(t, t.TempDir(), nil, "--secure-bundle", filepath.Join(bundle, "cluster.bundle"), "--listeners", "SASL_SSL://127.0.0.1:0")
+	start := func(bundle bundleFiles) (admin func(args ...string) result, as client) {
+		n := startNode(t, t.TempDir(), "--secure-bundle", bundle.Bundle, "--listeners", "SASL_SSL://127.0.0.1:0")
 		with := func(args []string, more ...string) result {
-			return n.chronik(t, "", append(append(args, "--bootstrap", n.ready["kafka"]), more...)...)
+			return n.chronik(t, "", append(append(args, "--bootstrap", n.Fact("kafka")), more...)...)
 		}
 		return func(args ...string) result {
-				return with(args, "--command-config", filepath.Join(bundle, "admin.properties"))
+				return with(args, "--command-config", bundle.Client)
 			},
 			func(user, password string, args ...string) result {
-				return with(args, "--tls-ca", filepath.Join(bundle, "ca.pem"), "--sasl-user", user, "--sasl-password-file", writeText(t, password))
+				return with(args, "--tls-ca", bundle.Authority, "--sasl-user", user, "--sasl-password-file", writeText(t, password))
 			}
 	}
-	mine, backupDir := bundle(), filepath.Join(t.TempDir(), "b")
+	mine, backupDir := initBundle(t), filepath.Join(t.TempDir(), "b")
 	admin, as := start(mine)
 	admin("topic", "create", "orders").ok(t)
 	admin("user", "create", "alice", "--password-file", writeText(t, "geheim")).ok(t)
@@ -77,7 +72,7 @@ func TestBackupBringsUsersAndRules(t *testing.T) {
 	as("bob", "secret", "topic", "list", "--sasl-mechanism", "SCRAM-SHA-256").ok(t)
 	as("bob", "secret", "topic", "list", "--sasl-mechanism", "SCRAM-SHA-512").fails(t, cli.ExitFailure, "wrong")
 
-	admin, _ = start(bundle())
+	admin, _ = start(initBundle(t))
 	without := admin("restore", backupDir, "--json").ok(t)
 	require.Contains(t, without.err, "the same bundle")
 	back = into[engine.Restored](t, without)

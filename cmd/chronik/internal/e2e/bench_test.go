@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/bench/report"
@@ -27,16 +25,14 @@ func TestBenchStartsItsServer(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	out, page := filepath.Join(dir, "run.json"), filepath.Join(dir, "run.html")
-	r := runCommand(t, command(t, nil, append(benchArgs, "--server", "self", "--server-dir", dir, "--json", "--out", out, "--html", page)...), "").ok(t)
+	r := subprocess(t, append(benchArgs, "--server", "self", "--server-dir", dir, "--json", "--out", out, "--html", page)...).ok(t)
 	got := into[report.Report](t, r)
 	require.Contains(t, got.Server.Software, "chronik")
 	require.True(t, got.Machine.SharedWithServer)
 	require.NotEmpty(t, got.Server.Pids)
 	require.Positive(t, got.Result.RecordsPerSecond)
 	require.GreaterOrEqual(t, got.Result.Verified.Records, int64(2000))
-	raw, err := os.ReadFile(out)
-	require.NoError(t, err)
-	require.JSONEq(t, r.out, string(raw))
+	require.JSONEq(t, r.out, readFile(t, out))
 	left, err := filepath.Glob(filepath.Join(dir, "chronik-bench-*"))
 	require.NoError(t, err)
 	require.Empty(t, left)
@@ -47,9 +43,7 @@ func TestBenchStartsItsServer(t *testing.T) {
 	table := chronik(t, "", "bench", "report", out, out, "--html", compared).ok(t).out
 	require.Regexp(t, `(?m)^produce +4 +1024 +1 `, table)
 	for _, file := range []string{page, compared} {
-		raw, err := os.ReadFile(file)
-		require.NoError(t, err)
-		require.Contains(t, string(raw), "<svg")
+		require.Contains(t, readFile(t, file), "<svg")
 	}
 }
 
@@ -58,10 +52,7 @@ func TestBenchStartsItsServer(t *testing.T) {
 func TestBenchAnyBroker(t *testing.T) {
 	c := fake(t)
 	count := func() int {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
-		require.NoError(t, err)
-		defer cl.Close()
-		topics, err := kadm.NewClient(cl).ListTopics(t.Context())
+		topics, err := kadm.NewClient(newClient(t, c.ListenAddrs()[0])).ListTopics(t.Context())
 		require.NoError(t, err)
 		return len(topics)
 	}
@@ -84,7 +75,7 @@ func TestBenchAnyBroker(t *testing.T) {
 func TestBenchReportRefusesOtherFiles(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "x.json")
 	for text, want := range map[string]string{"{}": "has no results", "[": "is not a report of chronik bench", `{"results":[{}]}`: "has no results"} {
-		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
+		writeFile(t, file, text)
 		chronik(t, "", "bench", "report", file).fails(t, cli.ExitFailure, want)
 	}
 	chronik(t, "", "bench", "report", file+"y").fails(t, cli.ExitFailure, "no such file")

@@ -3,11 +3,8 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,53 +14,11 @@ import (
 	"chronik/protocol/adminapi"
 )
 
-// cluster is some running nodes with a directory each.
-type testCluster struct {
-	t     *testing.T
-	peers []string // gossip addresses, one for each node
-	args  []string
-	dirs  []string
-	nodes []*node
-}
-
-func (c *testCluster) nodeArgs(i int) []string {
-	args := append([]string{"--join", strings.Join(c.peers, ","), "--gossip-addr", c.peers[i]}, c.args...)
-	if i < 3 {
-		args = append(args, "--expect", "3")
-	}
-	return args
-}
-
-// start starts nodes at the same time: they need each other.
-func (c *testCluster) start(nodes ...int) {
-	c.t.Helper()
-	var wg sync.WaitGroup
-	for _, i := range nodes {
-		for len(c.dirs) <= i {
-			c.dirs, c.nodes = append(c.dirs, c.t.TempDir()), append(c.nodes, nil)
-		}
-	}
-	for _, i := range nodes {
-		wg.Go(func() { c.nodes[i] = startNode(c.t, c.dirs[i], nil, c.nodeArgs(i)...) })
-	}
-	wg.Wait()
-}
-
-// page returns what a node's admin address answers.
-func (n *node) page(t *testing.T, path string) []byte {
-	t.Helper()
-	resp, err := http.Get("http://" + n.ready["admin"] + path)
-	require.NoError(t, err)
-	defer resp.Body.Close()
-	raw, err := io.ReadAll(resp.Body)
-	require.NoError(t, err)
-	return raw
-}
-
 // metric returns the value of a metric of a node, as it is written.
 func (n *node) metric(t *testing.T, name string) string {
 	t.Helper()
-	for line := range strings.Lines(string(n.page(t, "/metrics"))) {
+	_, page := httpGet(t, "http://"+n.Fact("admin")+"/metrics", nil, "")
+	for line := range strings.Lines(page) {
 		if value, ok := strings.CutPrefix(line, name+" "); ok {
 			return strings.TrimSpace(value)
 		}
@@ -78,14 +33,8 @@ func (n *node) metric(t *testing.T, name string) string {
 func TestNodesAreFilled(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	c := &testCluster{t: t, args: []string{
-		"--checkpoint-interval", "200ms", "--retain-log-bytes", "1", "--data-shards", "1", "--offsets-partitions", "3",
-		"--snapshot-bytes-per-second", "2MiB",
-	}}
-	for range 5 {
-		c.peers = append(c.peers, freeAddr(t))
-	}
-	c.start(0, 1, 2)
+	c := startTrio(t, "--checkpoint-interval", "200ms", "--retain-log-bytes", "1", "--data-shards", "1", "--offsets-partitions", "3",
+		"--snapshot-bytes-per-second", "2MiB")
 	c.nodes[0].chronik(t, "", "topic", "create", "t", "-p", "3", "--replication-factor", "3").ok(t)
 	said := 0
 	say := func(through *node, n int) {
@@ -124,22 +73,23 @@ func TestNodesAreFilled(t *testing.T) {
 			}
 		}
 	}
-	filled := func(i int) {
+	filled := func(n *node) {
 		t.Helper()
-		eventually(t, fmt.Sprintf("node %d is filled", i), func() bool {
-			return c.nodes[i].metric(t, `chronik_raft_snapshots_received_total{result="ok"}`) != "0"
+		eventually(t, "node "+n.Fact("node_id")+" is filled", func() bool {
+			return n.metric(t, `chronik_raft_snapshots_received_total{result="ok"}`) != "0"
 		})
 	}
 	say(c.nodes[0], 20_000)
 	require.Equal(t, 1000, strings.Count(c.nodes[0].chronik(t, "", "consume", "t", "-g", "g", "--from-beginning", "-n", "1000").ok(t).out, "\n"))
-	c.nodes[2].stop(t, syscall.SIGKILL)
+	require.NoError(t, c.nodes[2].Kill())
 	say(c.nodes[0], 5_000)
 	forgotten(0, 1)
 	var started sync.WaitGroup
 	started.Go(func() { c.start(2) })
 	eventually(t, "it is said how far the copies for node 2 are", func() bool {
 		var status adminapi.Cluster // asked without a process: there is little time
-		require.NoError(t, json.Unmarshal(c.nodes[1].page(t, "/api/v1/cluster"), &status))
+		_, page := httpGet(t, "http://"+c.nodes[1].Fact("admin")+"/api/v1/cluster", nil, "")
+		require.NoError(t, json.Unmarshal([]byte(page), &status))
 		for _, s := range status.Shards {
 			for _, r := range s.Replicas {
 				if r.Fill != nil && r.Fill.ETASeconds != nil {
@@ -150,17 +100,17 @@ func TestNodesAreFilled(t *testing.T) {
 		return false
 	})
 	started.Wait()
-	filled(2)
+	filled(c.nodes[2])
 	say(c.nodes[2], 1_000)
 	complete(c.nodes[2])
 
-	c.start(3)
-	filled(3)
-	say(c.nodes[3], 1_000)
-	complete(c.nodes[3])
+	late := c.add()
+	filled(late)
+	say(late, 1_000)
+	complete(late)
 
 	// The one that was filled counts: without another one there is a majority.
-	c.nodes[0].stop(t, syscall.SIGKILL)
+	require.NoError(t, c.nodes[0].Kill())
 	say(c.nodes[2], 1_000)
 	complete(c.nodes[2])
 	committed := int64(0)
@@ -171,7 +121,7 @@ func TestNodesAreFilled(t *testing.T) {
 	}
 	require.EqualValues(t, 1000, committed)
 
-	c.start(4) // what the killed one comes back as once its disk is lost
-	filled(4)
-	complete(c.nodes[4])
+	replacement := c.add() // what the killed one comes back as once its disk is lost
+	filled(replacement)
+	complete(replacement)
 }

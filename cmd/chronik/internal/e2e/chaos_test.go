@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"encoding/json"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -66,7 +65,7 @@ func TestChaosCommands(t *testing.T) {
 // Goal: a mistake is one sentence and exit code 2, before anything is started.
 func TestChaosMistakes(t *testing.T) {
 	bad := filepath.Join(t.TempDir(), "bad.yaml")
-	require.NoError(t, os.WriteFile(bad, []byte("name: bad\nbreaks: it.\nfautls: []\n"), 0o600))
+	writeFile(t, bad, "name: bad\nbreaks: it.\nfautls: []\n")
 	for args, text := range map[string]string{
 		"chaos":                             "needs a command",
 		"chaos inject --target x":           "--target and --fault are required",
@@ -98,9 +97,9 @@ func TestChaosScenariosAreListed(t *testing.T) {
 // Goal: a node breaks its own process, and comes back where it can. Method: the
 // built program is paused, its clock jumps, and it is killed, by requests to itself.
 func TestProcessFaults(t *testing.T) {
-	n := startNode(t, t.TempDir(), nil, "--chaos")
-	t.Setenv("CHRONIK_ADMIN", n.ready["admin"])
-	t.Setenv("CHRONIK_BOOTSTRAP", n.ready["kafka"])
+	n := startNode(t, t.TempDir(), "--chaos")
+	t.Setenv("CHRONIK_ADMIN", n.Fact("admin"))
+	t.Setenv("CHRONIK_BOOTSTRAP", n.Fact("kafka"))
 	chronik(t, "", "topic", "create", "orders").ok(t)
 	chronik(t, "", strings.Fields("chaos inject --target process --fault pause --for 300ms")...).ok(t)
 	require.Eventually(t, func() bool {
@@ -113,5 +112,5 @@ func TestProcessFaults(t *testing.T) {
 	chronik(t, "hello\n", "produce", "orders").ok(t)
 	require.Contains(t, chronik(t, "", strings.Fields("consume orders --from-beginning --max-messages 2")...).ok(t).out, "hello\nhello\n")
 	chronik(t, "", strings.Fields("chaos inject --target process --fault kill")...).ok(t)
-	require.Error(t, n.cmd.Wait(), "SIGKILL ended it")
+	require.NotZero(t, n.Wait(), "SIGKILL ended it")
 }

@@ -25,7 +25,7 @@ const secret = "pass, \"word\" ÄÖ=1"
 // mechanism is not empty.
 func secured(t *testing.T, ca *certstest.Authority, clientAuth tls.ClientAuthType, mechanism string) {
 	t.Helper()
-	opts := []kfake.Opt{kfake.NumBrokers(1), kfake.SeedTopics(2, "t")}
+	opts := []kfake.Opt{kfake.SeedTopics(2, "t")}
 	if ca != nil {
 		pair := ca.Issue(t, pkix.Name{CommonName: "broker"}, time.Hour)
 		opts = append(opts, kfake.TLS(&tls.Config{Certificates: []tls.Certificate{pair.TLS}, ClientAuth: clientAuth, ClientCAs: ca.Pool()}))
@@ -33,17 +33,7 @@ func secured(t *testing.T, ca *certstest.Authority, clientAuth tls.ClientAuthTyp
 	if mechanism != "" {
 		opts = append(opts, kfake.EnableSASL(), kfake.Superuser(mechanism, "alice", secret))
 	}
-	c, err := kfake.NewCluster(opts...)
-	require.NoError(t, err)
-	t.Cleanup(c.Close)
-	t.Setenv("CHRONIK_BOOTSTRAP", strings.Join(c.ListenAddrs(), ","))
-}
-
-func writeText(t *testing.T, lines ...string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "client.properties")
-	require.NoError(t, os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
-	return path
+	t.Setenv("CHRONIK_BOOTSTRAP", newFake(t, opts...).ListenAddrs()[0])
 }
 
 // everyCommand uses each kind of command that speaks Kafka.
@@ -105,7 +95,7 @@ func TestProfile(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", home)
 	require.NoError(t, os.Mkdir(filepath.Join(home, "chronik"), 0o700))
 	text := fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SASL_PLAINTEXT\nsasl.username=alice\n", os.Getenv("CHRONIK_BOOTSTRAP"))
-	require.NoError(t, os.WriteFile(filepath.Join(home, "chronik", "prod.properties"), []byte(text), 0o600))
+	writeFile(t, filepath.Join(home, "chronik", "prod.properties"), text)
 	t.Setenv("CHRONIK_BOOTSTRAP", "")
 	t.Setenv("CHRONIK_SASL_PASSWORD", secret)
 	require.Contains(t, chronik(t, "", "topic", "list", "--profile", "prod").ok(t).out, "t")

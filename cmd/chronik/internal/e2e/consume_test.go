@@ -43,6 +43,36 @@ func tenRecords(topic string, base time.Time) []*kgo.Record {
 	return rs
 }
 
+// fakeWithRecords starts a fake cluster whose topic t holds tenRecords.
+func fakeWithRecords(t *testing.T) *kfake.Cluster {
+	t.Helper()
+	c := fake(t, "t")
+	produceRecords(t, c, tenRecords("t", time.Now())...)
+	return c
+}
+
+// describeGroup returns the description of group g.
+func describeGroup(t *testing.T) group.Description {
+	t.Helper()
+	return into[group.Description](t, chronik(t, "", "group", "describe", "g", "--json"))
+}
+
+// background is a command line that runs in a goroutine.
+type background struct {
+	out, err  clitest.SyncBuffer
+	interrupt context.CancelFunc
+	code      chan int
+}
+
+func inBackground(t *testing.T, args ...string) *background {
+	ctx, interrupt := context.WithCancel(t.Context())
+	b := &background{interrupt: interrupt, code: make(chan int, 1)}
+	go func() { b.code <- root.Run(ctx, args, nil, &b.out, &b.err) }()
+	return b
+}
+
+func (b *background) wait() result { return result{<-b.code, b.out.String(), b.err.String()} }
+
 // Goal: each way to say where to begin and end. Method: two partitions with
 // known values, read one partition at a time so that the order is known.
 func TestConsumeBeginningAndEnd(t *testing.T) {
@@ -118,8 +148,7 @@ func TestConsumeJSON(t *testing.T) {
 
 // Goal: a group goes on where it was, with exactly what was printed committed.
 func TestConsumeGroupGoesOn(t *testing.T) {
-	c := fake(t, "t")
-	produceRecords(t, c, tenRecords("t", time.Now())...)
+	fakeWithRecords(t)
 	seen := make(map[string]int)
 	read := func(flags ...string) int {
 		r := chronik(t, "", append([]string{"consume", "t", "--group", "g"}, flags...)...).ok(t)
@@ -136,7 +165,7 @@ func TestConsumeGroupGoesOn(t *testing.T) {
 	for v, n := range seen {
 		require.Equal(t, 1, n, v)
 	}
-	d := into[group.Description](t, chronik(t, "", "group", "describe", "g", "--json"))
+	d := describeGroup(t)
 	require.Equal(t, "Empty", d.State)
 	require.Empty(t, d.Members)
 	require.Zero(t, d.TotalLag)
@@ -168,15 +197,11 @@ func TestGroupResetAndDelete(t *testing.T) {
 
 	member, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"))
 	require.NoError(t, err)
-	require.Eventually(t, func() bool {
-		return into[group.Description](t, chronik(t, "", "group", "describe", "g", "--json")).State == "Stable"
-	}, waitMax, 10*time.Millisecond)
+	eventually(t, "the member joins", func() bool { return describeGroup(t).State == "Stable" })
 	chronik(t, "", "group", "reset", "g", "--topic", "t", "-B").fails(t, cli.ExitFailure, `group "g" has 1 member: stop them first`)
 	chronik(t, "", "group", "delete", "g", "-y").fails(t, cli.ExitFailure, `group "g" has members: stop them first`)
 	member.Close()
-	require.Eventually(t, func() bool {
-		return into[group.Description](t, chronik(t, "", "group", "describe", "g", "--json")).State == "Empty"
-	}, waitMax, 10*time.Millisecond)
+	eventually(t, "the member leaves", func() bool { return describeGroup(t).State == "Empty" })
 	chronik(t, "", "group", "delete", "g").fails(t, cli.ExitUsage, "needs --yes")
 	r := chronik(t, "", "group", "delete", "g", "other", "-y")
 	r.fails(t, cli.ExitFailure, `group "other" does not exist`)
@@ -188,16 +213,10 @@ func TestGroupResetAndDelete(t *testing.T) {
 // another member need not wait for a session to time out. Method: a member in
 // this process, interrupted when it has printed all.
 func TestConsumeInterruptCommitsAndLeaves(t *testing.T) {
-	c := fake(t, "t")
-	produceRecords(t, c, tenRecords("t", time.Now())...)
-	ctx, interrupt := context.WithCancel(t.Context())
-	out := &clitest.SyncBuffer{}
-	ended := make(chan int)
-	go func() {
-		ended <- root.Run(ctx, []string{"consume", "t", "-g", "g", "--from-beginning"}, nil, out, io.Discard)
-	}()
-	eventually(t, "15 records", func() bool { return strings.Count(out.String(), "\n") == 15 })
-	d := into[group.Description](t, chronik(t, "", "group", "describe", "g", "--json"))
+	fakeWithRecords(t)
+	consumer := inBackground(t, "consume", "t", "-g", "g", "--from-beginning")
+	eventually(t, "15 records", func() bool { return strings.Count(consumer.out.String(), "\n") == 15 })
+	d := describeGroup(t)
 	require.Equal(t, "Stable", d.State)
 	require.Len(t, d.Members, 1)
 	require.Equal(t, []cli.TopicPartitions{{Topic: "t", Partitions: []int32{0, 1}}}, d.Members[0].Assignment)
@@ -206,9 +225,9 @@ func TestConsumeInterruptCommitsAndLeaves(t *testing.T) {
 	require.Equal(t, "g", into[[]group.Info](t, chronik(t, "", "group", "list", "--json"))[0].Group)
 	require.Regexp(t, `(?m)^g +Stable +consumer`, chronik(t, "", "group", "list").ok(t).out)
 
-	interrupt()
-	require.Zero(t, <-ended)
-	d = into[group.Description](t, chronik(t, "", "group", "describe", "g", "--json"))
+	consumer.interrupt()
+	consumer.wait().ok(t)
+	d = describeGroup(t)
 	require.Equal(t, "Empty", d.State)
 	require.Zero(t, d.TotalLag)
 	chronik(t, "", "group", "describe", "other").fails(t, cli.ExitFailure, `group "other" does not exist`)
@@ -217,8 +236,7 @@ func TestConsumeInterruptCommitsAndLeaves(t *testing.T) {
 // Goal: a last commit that fails is told, also after an interrupt: the next member prints
 // the same records again. Method: a broker that refuses all commits.
 func TestConsumeInterruptTellsFailedCommit(t *testing.T) {
-	c := fake(t, "t")
-	produceRecords(t, c, tenRecords("t", time.Now())...)
+	c := fakeWithRecords(t)
 	c.ControlKey(int16(kmsg.OffsetCommit), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
 		resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
@@ -234,23 +252,16 @@ func TestConsumeInterruptTellsFailedCommit(t *testing.T) {
 		}
 		return resp, nil, true
 	})
-	ctx, interrupt := context.WithCancel(t.Context())
-	out, errOut := &clitest.SyncBuffer{}, &clitest.SyncBuffer{}
-	ended := make(chan int)
-	go func() {
-		ended <- root.Run(ctx, []string{"consume", "t", "-g", "g", "--from-beginning"}, nil, out, errOut)
-	}()
-	eventually(t, "15 records", func() bool { return strings.Count(out.String(), "\n") == 15 })
-	interrupt()
-	require.Equal(t, cli.ExitFailure, <-ended)
-	require.Contains(t, errOut.String(), `committing the offsets of group "g"`)
+	consumer := inBackground(t, "consume", "t", "-g", "g", "--from-beginning")
+	eventually(t, "15 records", func() bool { return strings.Count(consumer.out.String(), "\n") == 15 })
+	consumer.interrupt()
+	consumer.wait().fails(t, cli.ExitFailure, `committing the offsets of group "g"`)
 }
 
 // Goal: --until-end ends a group's member whose next records were deleted, all of them in
 // one partition and some in the other.
 func TestConsumeGroupUntilEndOfTrimmedTopic(t *testing.T) {
-	c := fake(t, "t")
-	produceRecords(t, c, tenRecords("t", time.Now())...)
+	c := fakeWithRecords(t)
 	require.Equal(t, 15, strings.Count(chronik(t, "", "consume", "t", "-g", "g", "--until-end").ok(t).out, "\n"))
 	produceRecords(t, c, tenRecords("t", time.Now())...)
 	chronik(t, "", "topic", "trim", "t", "-p", "0", "--before", "20", "--yes").ok(t)
@@ -263,56 +274,43 @@ func TestConsumeGroupUntilEndOfTrimmedTopic(t *testing.T) {
 // ends every connection that wants records, and then goes.
 func TestConsumeUntilEndOfGoneBroker(t *testing.T) {
 	tier.Integration(t)
-	c := fake(t, "t")
-	produceRecords(t, c, tenRecords("t", time.Now())...)
+	c := fakeWithRecords(t)
 	asked := refuseFetches(c, nil)
-	ctx, interrupt := context.WithCancel(t.Context())
-	errOut := &clitest.SyncBuffer{}
-	ended := make(chan int)
-	start := func() { ended <- root.Run(ctx, []string{"consume", "t", "-e"}, nil, io.Discard, errOut) }
-	go start()
+	consumer := inBackground(t, "consume", "t", "-e")
 	<-asked
-	interrupt()
-	require.Equal(t, cli.ExitFailure, <-ended)
-	require.Contains(t, errOut.String(), "interrupted before the requested end")
+	consumer.interrupt()
+	consumer.wait().fails(t, cli.ExitFailure, "interrupted before the requested end")
 
-	ctx = t.Context()
-	go start()
+	consumer = inBackground(t, "consume", "t", "-e")
 	<-asked
 	c.Close()
-	require.Equal(t, cli.ExitFailure, <-ended)
-	require.Contains(t, errOut.String(), "reading stalled before the requested end: no broker can be reached")
+	consumer.wait().fails(t, cli.ExitFailure, "reading stalled before the requested end: no broker can be reached")
 }
 
 // Goal: a group's member ends at the end though the records before it are deleted while it
 // is about to read them. Method: no fetch is answered until they are.
 func TestConsumeGroupUntilEndWhileTrimmed(t *testing.T) {
-	c := fake(t, "t")
-	produceRecords(t, c, tenRecords("t", time.Now())...)
+	c := fakeWithRecords(t)
 	var trimmed atomic.Bool
 	asked := refuseFetches(c, &trimmed)
-	ended := make(chan result)
-	go func() { ended <- chronik(t, "", "consume", "t", "-g", "g", "--until-end") }()
+	consumer := inBackground(t, "consume", "t", "-g", "g", "--until-end")
 	<-asked
 	chronik(t, "", "topic", "trim", "t", "--yes").ok(t)
 	trimmed.Store(true)
-	r := <-ended
-	require.Empty(t, r.ok(t).out)
+	require.Empty(t, consumer.wait().ok(t).out)
 }
 
 // Goal: a group goes on with the first record that was not printed. Method: records arrive
 // after the end was looked up, and are fetched together with those before it.
 func TestConsumeGroupCommitsWhatItPrinted(t *testing.T) {
-	c := fake(t, "t")
-	produceRecords(t, c, tenRecords("t", time.Now())...)
+	c := fakeWithRecords(t)
 	var allowed atomic.Bool
 	asked := refuseFetches(c, &allowed)
-	ended := make(chan result)
-	go func() { ended <- chronik(t, "", "consume", "t", "-g", "g", "--until-end") }()
+	consumer := inBackground(t, "consume", "t", "-g", "g", "--until-end")
 	<-asked
 	produceRecords(t, c, &kgo.Record{Topic: "t", Partition: 0, Value: []byte("late")}, &kgo.Record{Topic: "t", Partition: 1, Value: []byte("late")})
 	allowed.Store(true)
-	r := <-ended
+	r := consumer.wait()
 	require.Equal(t, 15, strings.Count(r.ok(t).out, "\n"))
 	require.NotContains(t, r.out, "late")
 	require.Equal(t, "late\nlate\n", chronik(t, "", "consume", "t", "-g", "g", "--until-end").ok(t).out)
@@ -323,27 +321,19 @@ func TestConsumeGroupCommitsWhatItPrinted(t *testing.T) {
 func TestConsumeGroupEndsWhileItForms(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	n := startNode(t, t.TempDir(), nil)
+	n := startNode(t, t.TempDir())
 	n.chronik(t, "a\n", "produce", "t").ok(t)
-	join := func() *node {
-		cmd := command(t, []string{"CHRONIK_BOOTSTRAP=" + n.ready["kafka"]}, "consume", "t", "--group", "g")
-		require.NoError(t, cmd.Start())
-		t.Cleanup(func() {
-			cmd.Process.Kill() // it may have ended
-			cmd.Wait()         // it may have been waited for
-		})
-		return &node{cmd: cmd}
-	}
+	join := func() *node { return launch(t, n.command(t, "consume", "t", "--group", "g")) }
 	group := func() (g group.Description) {
 		json.Unmarshal([]byte(n.chronik(t, "", "group", "describe", "g", "--json").out), &g) // at first there is none
 		return g
 	}
 	silent := join()
 	eventually(t, "the group forms", func() bool { return group().State == "Stable" })
-	require.NoError(t, silent.cmd.Process.Signal(syscall.SIGSTOP))
+	require.NoError(t, silent.Signal(syscall.SIGSTOP))
 	waiting := join()
 	eventually(t, "the second member waits for the first", func() bool { return len(group().Members) == 2 })
-	require.Zero(t, waiting.stop(t, syscall.SIGTERM))
+	waiting.stop(t)
 	g := group()
 	require.Equal(t, "PreparingRebalance", g.State, "the group still waits")
 	require.Len(t, g.Members, 1)
@@ -370,8 +360,7 @@ func refuseFetches(c *kfake.Cluster, allowed *atomic.Bool) <-chan struct{} {
 // Goal: records that reached nobody are not committed. Method: the output
 // breaks like a pipe whose reader has gone.
 func TestConsumeBrokenPipeIsNotCommitted(t *testing.T) {
-	c := fake(t, "t")
-	produceRecords(t, c, tenRecords("t", time.Now())...)
+	fakeWithRecords(t)
 	require.Zero(t, root.Run(t.Context(), []string{"consume", "t", "-g", "g", "--from-beginning"}, nil, brokenPipe{}, io.Discard))
 	require.Equal(t, 15, strings.Count(chronik(t, "", "consume", "t", "-g", "g", "--until-end").ok(t).out, "\n"))
 	var errOut bytes.Buffer
@@ -391,21 +380,16 @@ func (fullDisk) Write([]byte) (int, error) { return 0, errors.New("no space left
 
 // Goal: without flags only what arrives from now on is printed, at once.
 func TestConsumeFollows(t *testing.T) {
-	c := fake(t, "t")
-	produceRecords(t, c, tenRecords("t", time.Now())...)
-	ctx, interrupt := context.WithCancel(t.Context())
-	defer interrupt()
-	out := &clitest.SyncBuffer{}
-	ended := make(chan int)
-	go func() { ended <- root.Run(ctx, []string{"consume", "t"}, nil, out, io.Discard) }()
+	c := fakeWithRecords(t)
+	consumer := inBackground(t, "consume", "t")
 	// The end is looked up some time after the start: produce until one arrives.
 	eventually(t, "a new record", func() bool {
 		produceRecords(t, c, &kgo.Record{Topic: "t", Partition: 1, Value: []byte("new")})
-		return strings.Contains(out.String(), "new\n")
+		return strings.Contains(consumer.out.String(), "new\n")
 	})
-	interrupt()
-	require.Zero(t, <-ended)
-	require.Empty(t, strings.ReplaceAll(out.String(), "new\n", ""))
+	consumer.interrupt()
+	consumer.wait().ok(t)
+	require.Empty(t, strings.ReplaceAll(consumer.out.String(), "new\n", ""))
 }
 
 // Goal: several topics are read, those that a pattern fits, and those that come only later,
@@ -425,18 +409,15 @@ func TestConsumeSeveralAndLaterTopics(t *testing.T) {
 
 	for _, group := range [][]string{nil, {"--group", "late"}} {
 		late := "late" + strconv.Itoa(len(group))
-		out, ended := &clitest.SyncBuffer{}, make(chan int, 1)
-		ctx, interrupt := context.WithCancel(t.Context())
-		args := append([]string{"consume", late, "b", "-f", `%t %v,`}, group...)
-		go func() { ended <- root.Run(ctx, args, nil, out, io.Discard) }()
+		consumer := inBackground(t, append([]string{"consume", late, "b", "-f", `%t %v,`}, group...)...)
 		eventually(t, "the topic that is there is read", func() bool {
 			produceRecords(t, c, &kgo.Record{Topic: "b", Value: []byte("now")})
-			return strings.HasPrefix(out.String(), "b now,")
+			return strings.HasPrefix(consumer.out.String(), "b now,")
 		})
 		chronik(t, "", "topic", "create", late, "-p", "2", "-r", "1").ok(t)
 		produceRecords(t, c, &kgo.Record{Topic: late, Partition: 1, Value: []byte("first")})
-		eventually(t, "the new topic is read from its beginning", func() bool { return strings.Contains(out.String(), late+" first,") })
-		interrupt()
-		require.Zero(t, <-ended)
+		eventually(t, "the new topic is read from its beginning", func() bool { return strings.Contains(consumer.out.String(), late+" first,") })
+		consumer.interrupt()
+		consumer.wait().ok(t)
 	}
 }

@@ -14,7 +14,7 @@ import (
 func TestCommandsNameTheMissingPermission(t *testing.T) {
 	t.Parallel()
 	dir, password := t.TempDir(), writeText(t, "secret")
-	n := startNode(t, dir, nil, "--secure")
+	n := startNode(t, dir, "--secure")
 	for _, args := range [][]string{
 		{"user", "create", "alice", "--password-file", password},
 		{"topic", "create", "audit"},

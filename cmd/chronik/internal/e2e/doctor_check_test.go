@@ -1,12 +1,12 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -57,33 +57,23 @@ func TestDoctorCheckShowsFindings(t *testing.T) {
 // test ends.
 func keepBusy(t *testing.T, n *node, topic string) {
 	t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	producer, err := kgo.NewClient(kgo.SeedBrokers(n.ready["kafka"]), kgo.DefaultProduceTopic(topic))
-	require.NoError(t, err)
-	consumer, err := kgo.NewClient(kgo.SeedBrokers(n.ready["kafka"]), kgo.ConsumeTopics(topic), kgo.ConsumerGroup("readers"))
-	require.NoError(t, err)
-	done := make(chan struct{}, 2)
-	go func() {
+	ctx := t.Context()
+	producer := newClient(t, n.Fact("kafka"), kgo.DefaultProduceTopic(topic))
+	consumer := newClient(t, n.Fact("kafka"), kgo.ConsumeTopics(topic), kgo.ConsumerGroup("readers"))
+	var wg sync.WaitGroup
+	t.Cleanup(wg.Wait)
+	wg.Go(func() {
 		for ctx.Err() == nil {
 			for range 100 {
 				producer.Produce(ctx, &kgo.Record{Value: make([]byte, 1000)}, nil)
 			}
 			producer.Flush(ctx)
 		}
-		done <- struct{}{}
-	}()
-	go func() {
+	})
+	wg.Go(func() {
 		for ctx.Err() == nil {
 			consumer.PollFetches(ctx)
 		}
-		done <- struct{}{}
-	}()
-	t.Cleanup(func() {
-		cancel()
-		<-done
-		<-done
-		producer.CloseAllowingRebalance()
-		consumer.CloseAllowingRebalance()
 	})
 }
 
@@ -99,7 +89,7 @@ func TestDoctorNamesTheCulprit(t *testing.T) {
 	first.chronik(t, "", "topic", "create", "orders", "-p", "12", "-r", "3").ok(t)
 	keepBusy(t, first, "orders")
 	check := func() (found []adminapi.Finding) {
-		r := runCommand(t, command(t, []string{"CHRONIK_ADMIN=" + first.ready["admin"]}, "doctor", "check", "--json"), "")
+		r := first.admin(t, "doctor", "check", "--json")
 		code := r.code
 		r.code = 0
 		all := into[doctor.Checkup](t, r).Findings
@@ -133,10 +123,10 @@ func TestDoctorNamesTheCulprit(t *testing.T) {
 
 	shards := first.clusterStatus(t).Shards
 	i := slices.IndexFunc(shards, func(s adminapi.Shard) bool { return s.Kind == "data" && s.Partitions > 0 && s.Leader >= 0 })
-	leader := c.nodes[slices.IndexFunc(c.nodes[:], func(n *node) bool { return n.ready["node_id"] == fmt.Sprint(shards[i].Leader) })]
+	leader := c.nodes[slices.IndexFunc(c.nodes[:], func(n *node) bool { return n.Fact("node_id") == fmt.Sprint(shards[i].Leader) })]
 	commit := fmt.Sprintf("commit/%d", shards[i].ID)
 	chaos := func(args ...string) {
-		runCommand(t, command(t, []string{"CHRONIK_ADMIN=" + leader.ready["admin"]}, append([]string{"chaos"}, args...)...), "").ok(t)
+		leader.admin(t, append([]string{"chaos"}, args...)...).ok(t)
 	}
 	began := time.Now()
 	chaos("inject", "--target", commit, "--fault", "stall", "--for", "10m")
@@ -156,12 +146,12 @@ func TestDoctorNamesTheCulprit(t *testing.T) {
 	require.Contains(t, f.Actor.Stack, "goroutine ")
 	chaos("clear")
 
-	c.nodes[2].kill(t)
-	dead := "node " + c.nodes[2].ready["node_id"]
+	require.NoError(t, c.nodes[2].Kill())
+	dead := "node " + c.nodes[2].Fact("node_id")
 	require.Contains(t, find(adminapi.KindSilentNode, dead).Problem, "connection refused")
 	require.Contains(t, find(adminapi.KindUnderReplicated, "shard").Problem, dead)
-	c.nodes[1].kill(t)
-	require.Contains(t, find(adminapi.KindLeaderless, "shard").Advice, "stop node "+c.nodes[0].ready["node_id"]+", run chronik doctor recover-shard --all --data-dir /")
+	require.NoError(t, c.nodes[1].Kill())
+	require.Contains(t, find(adminapi.KindLeaderless, "shard").Advice, "stop node "+c.nodes[0].Fact("node_id")+", run chronik doctor recover-shard --all --data-dir /")
 }
 
 // Goal: a healthy node whose admin API listens on another machine's loopback interface is no

@@ -3,9 +3,7 @@
 package e2e
 
 import (
-	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,30 +16,23 @@ import (
 func TestRepairRebuildsCorruptCheckpoints(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	n := startNode(t, dir, nil)
+	n := startNode(t, dir)
 	n.chronik(t, lines(100), "produce", "t").ok(t)
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 	files, err := filepath.Glob(filepath.Join(dir, "replicas/s*/r*/checkpoint/*"))
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	for _, file := range files {
-		raw, err := os.ReadFile(file)
-		require.NoError(t, err)
-		raw[len(raw)/2] ^= 1
-		require.NoError(t, os.WriteFile(file, raw, 0o600))
+		flipBit(t, file, len(readFile(t, file))/2)
 	}
-	run := func(args ...string) result {
-		return runCommand(t, command(t, nil, append(args, "--data-dir", dir)...), "")
-	}
-
+	run := func(args ...string) result { return subprocess(t, append(args, "--data-dir", dir)...) }
 	require.Contains(t, run("doctor", "repair", "--dry-run").ok(t).out, "nothing is lost")
-	const anyPort = "127.0.0.1:0"
-	failed := run("start", "--kafka-addr", anyPort, "--admin-addr", anyPort, "--raft-addr", anyPort, "--gossip-addr", anyPort)
+	failed := subprocess(t, startArgs(dir)...)
 	require.Equal(t, broker.ExitStorage, failed.code)
 	require.Contains(t, failed.err, "chronik doctor repair")
 	run("doctor", "repair").ok(t)
 	require.Contains(t, run("doctor", "repair").ok(t).out, "all checkpoints are intact")
 
-	n = startNode(t, dir, nil)
+	n = startNode(t, dir)
 	require.Equal(t, lines(100), n.chronik(t, "", "consume", "t", "--until-end").ok(t).out)
 }

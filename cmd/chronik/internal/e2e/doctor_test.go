@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,67 +15,8 @@ import (
 	"chronik/cmd/chronik/internal/cli"
 	"chronik/cmd/chronik/internal/group"
 	"chronik/cmd/chronik/internal/produce"
-	"chronik/internal/process"
 	"chronik/internal/tier"
-	"chronik/protocol/adminapi"
 )
-
-// trio is three nodes of one cluster, with directories and fixed addresses.
-type trio struct {
-	dirs   [3]string
-	gossip [3]string
-	nodes  [3]*node
-}
-
-// freeAddr returns an address for a node that others are told before it runs.
-func freeAddr(t *testing.T) string {
-	t.Helper()
-	addr, err := process.FreeAddr()
-	require.NoError(t, err)
-	return addr
-}
-
-func startTrio(t *testing.T, flags ...string) *trio {
-	t.Helper()
-	c := new(trio)
-	for i := range c.dirs {
-		c.dirs[i], c.gossip[i] = t.TempDir(), freeAddr(t)
-	}
-	var wg sync.WaitGroup
-	for i := range c.nodes {
-		wg.Go(func() {
-			own := []string{"--expect", "3", "--join", strings.Join(c.gossip[:], ","), "--gossip-addr", c.gossip[i]}
-			c.nodes[i] = startNode(t, c.dirs[i], nil, append(own, flags...)...)
-		})
-	}
-	wg.Wait()
-	for _, n := range c.nodes {
-		require.NotNil(t, n)
-	}
-	return c
-}
-
-// kill ends a node without warning.
-func (n *node) kill(t *testing.T) {
-	t.Helper()
-	require.NoError(t, n.cmd.Process.Signal(syscall.SIGKILL))
-	n.cmd.Wait() // its exit code says that it was killed
-}
-
-func (n *node) clusterStatus(t *testing.T) *adminapi.Cluster {
-	t.Helper()
-	r := runCommand(t, command(t, []string{"CHRONIK_ADMIN=" + n.ready["admin"]}, "cluster", "status", "--json"), "")
-	if r.code != 0 {
-		return &adminapi.Cluster{}
-	}
-	c := into[adminapi.Cluster](t, r)
-	return &c
-}
-
-func (n *node) cluster(t *testing.T, args ...string) result {
-	t.Helper()
-	return runCommand(t, command(t, []string{"CHRONIK_ADMIN=" + n.ready["admin"]}, append([]string{"cluster"}, args...)...), "")
-}
 
 // Goal: right after the death of a group's coordinator the group can be asked for,
 // though the others still name the dead node. Method: kill -9 the coordinator, three
@@ -90,13 +29,13 @@ func TestGroupIsFoundRightAfterItsCoordinatorDied(t *testing.T) {
 	c.nodes[0].chronik(t, "", "consume", "t", "-g", "g", "--from-beginning", "-n", "10").ok(t)
 	for range 3 {
 		coordinator := fmt.Sprint(into[group.Description](t, c.nodes[0].chronik(t, "", "group", "describe", "g", "--json")).Coordinator)
-		i := slices.IndexFunc(c.nodes[:], func(n *node) bool { return n.ready["node_id"] == coordinator })
-		c.nodes[i].kill(t)
+		i := slices.IndexFunc(c.nodes[:], func(n *node) bool { return n.Fact("node_id") == coordinator })
+		require.NoError(t, c.nodes[i].Kill())
 		d := into[group.Description](t, c.nodes[(i+1)%3].chronik(t, "", "group", "describe", "g", "--json"))
 		require.NotEqual(t, coordinator, fmt.Sprint(d.Coordinator))
 		require.Zero(t, d.TotalLag)
 		require.Contains(t, c.nodes[(i+1)%3].chronik(t, "", "group", "list").ok(t).out, "g ")
-		c.nodes[i] = startNode(t, c.dirs[i], nil, "--join", strings.Join(c.gossip[:], ","), "--gossip-addr", c.gossip[i])
+		c.nodes[i] = startNode(t, c.dirs[i], "--join", strings.Join(c.gossip[:], ","), "--gossip-addr", c.gossip[i])
 	}
 }
 
@@ -114,7 +53,7 @@ func TestRecoverFromTheLossOfAMajority(t *testing.T) {
 	first.chronik(t, "", "consume", "t", "-g", "g", "--from-beginning", "-n", "1000").ok(t)
 
 	doctor := func(args ...string) result {
-		return runCommand(t, command(t, nil, append([]string{"doctor"}, args...)...), "")
+		return subprocess(t, append([]string{"doctor"}, args...)...)
 	}
 	doctor("inspect", "--data-dir", c.dirs[0]).fails(t, cli.ExitFailure, "stop the node first")
 	doctor("recover-shard", "--data-dir", c.dirs[0], "--all").fails(t, cli.ExitFailure, "stop the node first")
@@ -134,13 +73,13 @@ func TestRecoverFromTheLossOfAMajority(t *testing.T) {
 		return true
 	})
 	for _, i := range []int{1, 2, 0} {
-		c.nodes[i].kill(t)
+		require.NoError(t, c.nodes[i].Kill())
 	}
 
 	// While two nodes are there, nothing is to be recovered; the shorter one of
 	// two is refused.
 	survey := filepath.Join(t.TempDir(), "second.json")
-	require.NoError(t, os.WriteFile(survey, []byte(doctor("inspect", "--data-dir", c.dirs[1], "--json").ok(t).out), 0o600))
+	writeFile(t, survey, doctor("inspect", "--data-dir", c.dirs[1], "--json").ok(t).out)
 	doctor("recover-shard", "--data-dir", c.dirs[0], "--shard", "1", "--survivor", survey).fails(t, cli.ExitFailure, "2 of its 3 voters survived, which is a majority")
 	require.NoError(t, os.RemoveAll(c.dirs[1]))
 	require.NoError(t, os.RemoveAll(c.dirs[2]))
@@ -165,7 +104,7 @@ func TestRecoverFromTheLossOfAMajority(t *testing.T) {
 	all := into[broker.Recovery](t, doctor("recover-shard", "--data-dir", c.dirs[0], "--all", "--survivor", survey, "--dry-run", "--json"))
 	require.Len(t, all.Shards, len(would.Shards)-1)
 	require.Len(t, all.Skipped, 1)
-	require.NoError(t, os.WriteFile(survey, []byte("{}"), 0o600))
+	writeFile(t, survey, "{}")
 	doctor(one...).fails(t, cli.ExitFailure, "is not the output of 'chronik doctor inspect --json'")
 
 	out := doctor("recover-shard", "--data-dir", c.dirs[0], "--all").ok(t).out
@@ -176,7 +115,7 @@ func TestRecoverFromTheLossOfAMajority(t *testing.T) {
 	require.Contains(t, doctor("recover-shard", "--data-dir", c.dirs[0], "--all").ok(t).out, "skipped shard 1: 1 of its 1 voters survived")
 	require.Len(t, into[broker.Survey](t, doctor("inspect", "--data-dir", c.dirs[0], "--json")).Recovering, len(would.Shards)-1)
 
-	alone := startNode(t, c.dirs[0], nil, "--gossip-addr", c.gossip[0], "--join", c.gossip[1])
+	alone := startNode(t, c.dirs[0], "--gossip-addr", c.gossip[0], "--join", c.gossip[1])
 	require.Equal(t, 3000, strings.Count(alone.chronik(t, "", "consume", "t", "--until-end", "--from-beginning").ok(t).out, "\n"))
 	rest := alone.chronik(t, "", "consume", "t", "-g", "g", "--until-end").ok(t)
 	require.Equal(t, 2000, strings.Count(rest.out, "\n"), "the group's commits are there: %s\n%s", rest.err, alone.chronik(t, "", "group", "describe", "g").out)
@@ -184,18 +123,18 @@ func TestRecoverFromTheLossOfAMajority(t *testing.T) {
 	require.EqualValues(t, 500, s.Acknowledged)
 
 	// A restart, and a crash, change nothing.
-	alone.kill(t)
-	alone = startNode(t, c.dirs[0], nil, "--gossip-addr", c.gossip[0], "--join", c.gossip[1])
+	require.NoError(t, alone.Kill())
+	alone = startNode(t, c.dirs[0], "--gossip-addr", c.gossip[0], "--join", c.gossip[1])
 	for _, id := range []int32{1, 2, 3} {
-		if fmt.Sprint(id) != alone.ready["node_id"] {
+		if fmt.Sprint(id) != alone.Fact("node_id") {
 			eventually(t, fmt.Sprintf("node %d is removed", id), func() bool {
-				return alone.cluster(t, "remove", fmt.Sprint(id)).code == 0
+				return alone.admin(t, "cluster", "remove", fmt.Sprint(id)).code == 0
 			})
 		}
 	}
 	var late [2]*node
 	for i := range late {
-		late[i] = startNode(t, t.TempDir(), nil, "--join", c.gossip[0])
+		late[i] = startNode(t, t.TempDir(), "--join", c.gossip[0])
 	}
 	alone.chronik(t, lines(500), "produce", "t").ok(t)
 	eventually(t, "all shards have three voters in sync", func() bool {
@@ -214,12 +153,12 @@ func TestRecoverFromTheLossOfAMajority(t *testing.T) {
 		return len(st.Shards) > 0
 	})
 	// The one that all came from may go now.
-	alone.kill(t)
+	require.NoError(t, alone.Kill())
 	eventually(t, "the new nodes serve everything", func() bool {
 		return strings.Count(late[0].chronik(t, "", "consume", "t", "--until-end", "--from-beginning").out, "\n") == 4000
 	})
 	for _, n := range late {
-		require.Zero(t, n.stop(t, syscall.SIGTERM))
+		n.stop(t)
 	}
 }
 
@@ -228,8 +167,8 @@ func TestDoctorInspectPrintsTheConfiguredName(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	dir := t.TempDir()
-	n := startNode(t, dir, nil, "--name", "kafka-0")
+	n := startNode(t, dir, "--name", "kafka-0")
 	eventually(t, "the name is in the metadata", func() bool { return n.clusterStatus(t).Nodes[0].Label == "kafka-0" })
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 	require.Contains(t, chronik(t, "", "doctor", "inspect", "--data-dir", dir).ok(t).out, "node 1 (kafka-0) of cluster ")
 }

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,10 +12,10 @@ import (
 func TestDumpShowsCommandsOfANode(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	n := startNode(t, dir, nil)
+	n := startNode(t, dir)
 	n.chronik(t, "", "topic", "create", "orders", "-p", "3").ok(t)
 	n.chronik(t, "a\nb\n", "produce", "orders").ok(t)
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 	text := n.chronik(t, "", "dump", "wal", "--data-dir", dir, "--entries").ok(t).out
 	require.Contains(t, text, ` kind=CreateTopic `)
 	require.Regexp(t, `\n    kind=append partition=\d+ bytes=\d+ records=\d+ codec=\S+`, text)

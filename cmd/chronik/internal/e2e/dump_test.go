@@ -52,14 +52,11 @@ func TestDumpSegment(t *testing.T) {
 // cut the file.
 func TestDumpSegmentShowsDamage(t *testing.T) {
 	path, second := writeSegment(t)
-	raw, err := os.ReadFile(path)
-	require.NoError(t, err)
-	raw[second-1] ^= 1
-	require.NoError(t, os.WriteFile(path, raw, 0o600))
+	flipBit(t, path, second-1)
 	r := chronik(t, "", "dump", "segment", path, "--records")
 	r.fails(t, cli.ExitFailure, "1 record batch with a wrong checksum")
 	require.Contains(t, r.out, "NOT INTACT\nposition=")
-	require.NoError(t, os.WriteFile(path, raw[:len(raw)-1], 0o600))
+	require.NoError(t, os.Truncate(path, int64(len(readFile(t, path))-1)))
 	r = chronik(t, "", "dump", "segment", path, "--json")
 	r.fails(t, cli.ExitFailure, fmt.Sprint(second))
 	require.Len(t, jsonLines[dump.BatchInfo](t, r.out), 1)

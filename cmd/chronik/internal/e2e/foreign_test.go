@@ -1,10 +1,10 @@
 package e2e
 
 import (
-	"bytes"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"reflect"
 	"strings"
 	"testing"
@@ -103,12 +103,9 @@ func TestTextOfNodesIsShown(t *testing.T) {
 // get them as they are.
 func TestTextOfClientsIsShown(t *testing.T) {
 	c := fake(t, "t")
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
-	require.NoError(t, err)
-	defer cl.Close()
 	offsets := make(kadm.Offsets)
 	offsets.AddOffset("t", 0, 0, -1)
-	_, err = kadm.NewClient(cl).CommitOffsets(t.Context(), evil, offsets)
+	_, err := kadm.NewClient(newClient(t, c.ListenAddrs()[0])).CommitOffsets(t.Context(), evil, offsets)
 	require.NoError(t, err)
 	harmless(t, "group list", chronik(t, "", "group", "list").ok(t))
 	harmless(t, "group describe", chronik(t, "", "group", "describe", evil).ok(t))
@@ -116,17 +113,10 @@ func TestTextOfClientsIsShown(t *testing.T) {
 	harmless(t, "group delete", chronik(t, "", "group", "delete", evil, "--yes"))
 	produceRecords(t, c, &kgo.Record{Topic: "t", Value: []byte(evil)})
 	require.Equal(t, evil+"\n", chronik(t, "", "consume", "t", "--until-end").ok(t).out)
-	user, program := pty(t)
-	var shown bytes.Buffer
-	copied := make(chan struct{})
-	go func() {
-		defer close(copied)
-		io.Copy(&shown, user) // ends with EIO when the program's end is closed
-	}()
-	require.Zero(t, root.Run(t.Context(), []string{"consume", "t", "--until-end"}, nil, program, io.Discard))
-	require.NoError(t, program.Close())
-	<-copied
-	require.Equal(t, `\x1b]0;title\a\x1b[31mred`+"\r\n"+`another-line\u202e`+"\r\n", shown.String(), "a record may have lines")
+	shown := onTerminal(t, func(screen *os.File) {
+		require.Zero(t, root.Run(t.Context(), []string{"consume", "t", "--until-end"}, nil, screen, io.Discard))
+	})
+	require.Equal(t, `\x1b]0;title\a\x1b[31mred`+"\r\n"+`another-line\u202e`+"\r\n", shown, "a record may have lines")
 	require.Equal(t, evil, *jsonLines[consume.Record](t, chronik(t, "", "consume", "t", "--until-end", "--json").ok(t).out)[0].Value)
 }
 

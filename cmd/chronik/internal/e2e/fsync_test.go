@@ -5,7 +5,6 @@ import (
 	"net"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -23,12 +22,12 @@ import (
 func TestNodeEndsAfterFsyncError(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	n := startNode(t, dir, nil, "--chaos")
+	n := startNode(t, dir, "--chaos")
 	n.chronik(t, "", "topic", "create", "t", "-p", "1").ok(t)
 	n.chronik(t, "before\n", "produce", "t").ok(t)
 	waiting := make([]net.Conn, 5)
 	for i := range waiting {
-		conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", n.ready["kafka"])
+		conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", n.Fact("kafka"))
 		require.NoError(t, err)
 		defer conn.Close()
 		waiting[i] = conn
@@ -36,16 +35,15 @@ func TestNodeEndsAfterFsyncError(t *testing.T) {
 	// A later file may just be prepared. That can fail without harm, and would use the fault up.
 	inject := strings.Fields("chaos inject --target disk/00000000000000000001.wal --fault fsync-error --for 1h --admin")
 	// The node may need the disk, and end, before it has answered.
-	t.Log(n.chronik(t, "", append(inject, n.ready["admin"])...).err)
+	t.Log(n.chronik(t, "", append(inject, n.Fact("admin"))...).err)
 	for _, conn := range waiting {
 		// The node may be gone before the last one has sent its records.
 		_, _ = conn.Write(produceRequest(t, "t", "late"))
 	}
 
 	// A node that goes on would be waited for until the whole run times out.
-	defer time.AfterFunc(waitMax, func() { n.cmd.Process.Kill() }).Stop()
-	require.Error(t, n.cmd.Wait())
-	require.Equal(t, broker.ExitStorage, n.cmd.ProcessState.ExitCode())
+	defer time.AfterFunc(waitMax, func() { n.Kill() }).Stop()
+	require.Equal(t, broker.ExitStorage, n.Wait())
 	said := strings.Split(strings.TrimSpace(n.log.String()), "\n")
 	last := said[len(said)-1]
 	require.Regexp(t, `^chronik: storage failure: .*\bsync `+filepath.Join(dir, "wal")+`/\S+: .*input/output error$`, last)
@@ -56,10 +54,10 @@ func TestNodeEndsAfterFsyncError(t *testing.T) {
 		requireRefused(t, answer)
 	}
 
-	n = startNode(t, dir, nil)
+	n = startNode(t, dir)
 	require.True(t, strings.HasPrefix(n.chronik(t, "", "consume", "t", "--until-end").ok(t).out, "before\n"))
 	n.chronik(t, "after\n", "produce", "t").ok(t)
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 }
 
 // produceVersion is the last one whose response has no tagged fields.

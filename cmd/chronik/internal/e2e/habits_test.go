@@ -14,9 +14,7 @@ import (
 // onFake returns a function that runs a command against a fake cluster whose topic t has one partition.
 func onFake(t *testing.T) func(in string, args ...string) result {
 	t.Helper()
-	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
-	require.NoError(t, err)
-	t.Cleanup(c.Close)
+	c := newFake(t, kfake.SeedTopics(1, "t"))
 	return func(in string, args ...string) result {
 		return chronik(t, in, append(args, "-b", c.ListenAddrs()[0])...)
 	}

@@ -2,17 +2,20 @@ package e2e
 
 import (
 	"bytes"
-	"context"
+	"crypto/tls"
 	"encoding/json"
 	"io"
+	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"chronik/actors/broker/brokertest"
 	"chronik/cmd/chronik/internal/root"
 	"chronik/internal/tier"
 )
@@ -75,18 +78,7 @@ func jsonLines[T any](t *testing.T, out string) []T {
 	return vs
 }
 
-// fake starts a fake cluster with topics of two partitions, and points the
-// command line to it.
-func fake(t *testing.T, topics ...string) *kfake.Cluster {
-	t.Helper()
-	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, topics...))
-	require.NoError(t, err)
-	t.Cleanup(c.Close)
-	t.Setenv("CHRONIK_BOOTSTRAP", strings.Join(c.ListenAddrs(), ","))
-	return c
-}
-
-// produce writes records without the command line.
+// produceRecords writes records without the command line.
 func produceRecords(t *testing.T, c *kfake.Cluster, records ...*kgo.Record) {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -101,15 +93,75 @@ const waitMax = tier.Timeout
 // eventually waits for a condition.
 func eventually(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
-	defer cancel()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for !cond() {
-		select {
-		case <-ctx.Done():
-			t.Fatalf("not in time: %s", what)
-		case <-tick.C:
-		}
+	brokertest.Eventually(t, cond, what)
+}
+
+// newFake starts a fake cluster of one broker.
+func newFake(t *testing.T, opts ...kfake.Opt) *kfake.Cluster {
+	t.Helper()
+	c, err := kfake.NewCluster(append(opts, kfake.NumBrokers(1))...)
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	return c
+}
+
+// fake starts a fake cluster with topics of two partitions, and points the command line to it.
+func fake(t *testing.T, topics ...string) *kfake.Cluster {
+	t.Helper()
+	c := newFake(t, kfake.SeedTopics(2, topics...))
+	t.Setenv("CHRONIK_BOOTSTRAP", c.ListenAddrs()[0])
+	return c
+}
+
+// newClient returns a Kafka client that is closed when the test ends.
+func newClient(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(addr))...)
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	return c
+}
+
+func readFile(t *testing.T, path ...string) string {
+	t.Helper()
+	raw, err := os.ReadFile(filepath.Join(path...))
+	require.NoError(t, err)
+	return string(raw)
+}
+
+func writeFile(t *testing.T, path, text string) {
+	t.Helper()
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+}
+
+// writeText writes lines to a new temporary file and returns its path.
+func writeText(t *testing.T, lines ...string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "client.properties")
+	writeFile(t, path, strings.Join(lines, "\n")+"\n")
+	return path
+}
+
+// flipBit corrupts the byte of a file at offset. A second call restores it.
+func flipBit(t *testing.T, path string, offset int) {
+	t.Helper()
+	raw := []byte(readFile(t, path))
+	raw[offset] ^= 1
+	writeFile(t, path, string(raw))
+}
+
+// httpGet returns the status and body of a response. The TLS settings and authorization are optional.
+func httpGet(t *testing.T, url string, config *tls.Config, authorization string) (int, string) {
+	t.Helper()
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+	require.NoError(t, err)
+	if authorization != "" {
+		req.Header.Set("Authorization", authorization)
 	}
+	resp, err := (&http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}).Do(req)
+	require.NoError(t, err)
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	require.NoError(t, err)
+	return resp.StatusCode, string(body)
 }

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -21,11 +20,10 @@ func TestManual(t *testing.T) {
 		require.FileExists(t, filepath.Join(dir, page))
 	}
 	require.NoFileExists(t, filepath.Join(dir, "chronik-man.1"))
-	page, err := os.ReadFile(filepath.Join(dir, "chronik-start.1"))
-	require.NoError(t, err)
-	require.Contains(t, string(page), `.TH "CHRONIK-START" 1 "1970-01-02"`)
-	require.Contains(t, string(page), `\-\-data\-dir directory`)
-	require.Contains(t, string(page), ".SH SEE ALSO\n.BR chronik (1)\n")
+	page := readFile(t, dir, "chronik-start.1")
+	require.Contains(t, page, `.TH "CHRONIK-START" 1 "1970-01-02"`)
+	require.Contains(t, page, `\-\-data\-dir directory`)
+	require.Contains(t, page, ".SH SEE ALSO\n.BR chronik (1)\n")
 
 	require.Equal(t, "\\&.x\n\\&.a \\e1 \\-\\-b *\n\\&'c", root.Roff(".x\n.a \\1 --b *\n'c"))
 	t.Setenv("SOURCE_DATE_EPOCH", "today")

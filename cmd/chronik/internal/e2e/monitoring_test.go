@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -125,19 +123,14 @@ func exercise(t *testing.T, nodes []*broker.Broker) {
 // scrape returns the series that a node serves, as Prometheus stores them.
 func scrape(t *testing.T, b *broker.Broker) (out []labels) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+b.Addrs().Admin+"/metrics", nil)
-	require.NoError(t, err)
-	resp, err := http.DefaultClient.Do(req)
-	require.NoError(t, err)
-	defer resp.Body.Close()
-	reference, err := os.ReadFile("../../../../docs/reference/metrics.md")
-	require.NoError(t, err)
+	_, page := httpGet(t, "http://"+b.Addrs().Admin+"/metrics", nil, "")
+	reference := readFile(t, "../../../../docs/reference/metrics.md")
 	parser := expfmt.NewTextParser(model.LegacyValidation)
-	families, err := parser.TextToMetricFamilies(resp.Body)
+	families, err := parser.TextToMetricFamilies(strings.NewReader(page))
 	require.NoError(t, err)
 	for name, f := range families {
 		if strings.HasPrefix(name, "chronik_") {
-			requireInReference(t, string(reference), f)
+			requireInReference(t, reference, f)
 		}
 		for _, m := range f.Metric {
 			add := func(suffix string, more ...string) {
@@ -206,9 +199,7 @@ func expressions(t *testing.T) (out []expression) {
 			Targets []struct{ Expr, LegendFormat string }
 		}
 	}
-	raw, err := os.ReadFile("../../monitoring/grafana.json")
-	require.NoError(t, err)
-	require.NoError(t, json.Unmarshal(raw, &dashboard))
+	require.NoError(t, json.Unmarshal([]byte(readFile(t, "../../monitoring/grafana.json")), &dashboard))
 	for _, v := range dashboard.Templating.List {
 		if v.Type == "query" {
 			m := variableQuery.FindStringSubmatch(v.Query)
@@ -230,9 +221,7 @@ func expressions(t *testing.T) (out []expression) {
 			}
 		}
 	}
-	raw, err = os.ReadFile("../../monitoring/alerts.yml")
-	require.NoError(t, err)
-	require.NoError(t, yaml.Unmarshal(raw, &rules))
+	require.NoError(t, yaml.Unmarshal([]byte(readFile(t, "../../monitoring/alerts.yml")), &rules))
 	for _, g := range rules.Groups {
 		for _, r := range g.Rules {
 			text := strings.Join(slices.Collect(maps.Values(r.Annotations)), " ")

@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -24,7 +23,7 @@ import (
 func TestNodeReadsFromWhereItIsAsked(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	n := startNode(t, t.TempDir(), nil)
+	n := startNode(t, t.TempDir())
 	n.chronik(t, "", "topic", "create", "t", "-p", "2").ok(t)
 	n.chronik(t, "0\n1\n2\n3\n4\n5\n", "produce", "t", "-p", "1").ok(t)
 	n.chronik(t, "6\n7\n8\n9\n", "produce", "t", "-p", "1").ok(t)
@@ -46,7 +45,7 @@ func TestNodeReadsFromWhereItIsAsked(t *testing.T) {
 	}
 	n.chronik(t, "", "consume", "t", "-p", "1", "--offset", "11").fails(t, cli.ExitFailure,
 		"t-1: offset 11 is out of range: the log holds offsets from 0 up to, not including, 10")
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 }
 
 // Goal: a node describes a topic and lists groups as they are, in JSON and in
@@ -54,7 +53,7 @@ func TestNodeReadsFromWhereItIsAsked(t *testing.T) {
 func TestNodeDescribesTopicsAndGroups(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	n := startNode(t, t.TempDir(), nil)
+	n := startNode(t, t.TempDir())
 	require.Equal(t, "[]\n", n.chronik(t, "", "group", "list", "--json").ok(t).out)
 	created := into[topic.Info](t, n.chronik(t, "", "topic", "create", "orders", "-p", "2", "--config", "retention.ms=60000000", "--json"))
 	n.chronik(t, "a\nb\nc\n", "produce", "orders", "-p", "1").ok(t)
@@ -84,7 +83,7 @@ func TestNodeDescribesTopicsAndGroups(t *testing.T) {
 	require.Equal(t, []group.Info{{Group: "billing", State: "Empty", ProtocolType: "consumer", Coordinator: 1}}, into[[]group.Info](t, n.chronik(t, "", "group", "list", "--json")))
 	require.Regexp(t, `^GROUP +STATE +TYPE +COORDINATOR\nbilling +Empty +consumer +1\n$`,
 		n.chronik(t, "", "group", "list").ok(t).out)
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 }
 
 // Goal: a segment that a node wrote is shown as its producers sent it. Method:
@@ -92,7 +91,7 @@ func TestNodeDescribesTopicsAndGroups(t *testing.T) {
 func TestDumpShowsSegmentsOfANode(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	n := startNode(t, dir, nil)
+	n := startNode(t, dir)
 	n.chronik(t, "", "topic", "create", "t", "-p", "1").ok(t)
 	const records, size = 40, 15_000
 	noise := rand.NewChaCha8([32]byte{})
@@ -104,7 +103,7 @@ func TestDumpShowsSegmentsOfANode(t *testing.T) {
 		in.WriteString(base64.StdEncoding.EncodeToString(line) + strings.Repeat("x", size/4) + "\n")
 	}
 	n.chronik(t, in.String(), "produce", "t", "-z", "zstd").ok(t)
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 
 	files, err := filepath.Glob(filepath.Join(dir, "replicas", "*", "*", "p*", "*.log"))
 	require.NoError(t, err)

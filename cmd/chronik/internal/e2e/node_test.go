@@ -2,22 +2,16 @@ package e2e
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -27,121 +21,10 @@ import (
 	"chronik/cmd/chronik/internal/consume"
 	"chronik/cmd/chronik/internal/group"
 	"chronik/cmd/chronik/internal/produce"
-	"chronik/cmd/chronik/internal/root"
 	"chronik/cmd/chronik/internal/topic"
 	"chronik/internal/tier"
 	"chronik/wal"
 )
-
-// asProgram is the variable that makes the test binary the program itself: what tests start
-// needs no build of its own.
-const asProgram = "TEST_BINARY_IS_CHRONIK"
-
-func TestMain(m *testing.M) {
-	if os.Getenv(asProgram) != "" {
-		root.Main()
-	}
-	// A command without an address must not use the developer's selected profile.
-	home, err := os.MkdirTemp("", "chronik-home")
-	if err != nil {
-		panic(err)
-	}
-	defer os.RemoveAll(home)
-	variable := "XDG_CONFIG_HOME"
-	if runtime.GOOS == "darwin" {
-		variable = "HOME"
-	}
-	os.Setenv(variable, home)
-	m.Run()
-}
-
-// command returns the program with arguments, without CHRONIK_ variables other than those
-// given.
-func command(t *testing.T, environ []string, args ...string) *exec.Cmd {
-	t.Helper()
-	path, err := os.Executable()
-	require.NoError(t, err)
-	cmd := exec.CommandContext(t.Context(), path, args...)
-	cmd.Env = []string{asProgram + "=1"}
-	for _, v := range os.Environ() {
-		if !strings.HasPrefix(v, cli.EnvPrefix) {
-			cmd.Env = append(cmd.Env, v)
-		}
-	}
-	cmd.Env = append(cmd.Env, environ...)
-	return cmd
-}
-
-// node is a running program.
-type node struct {
-	cmd   *exec.Cmd
-	ready map[string]string // fields of the ready line
-	log   *clitest.SyncBuffer
-}
-
-var readyLine = regexp.MustCompile(`^chronik ready( [A-Za-z_.]+=\S+)+$`)
-
-// startNode starts the program on free ports and waits for the ready line.
-func startNode(t *testing.T, dir string, environ []string, args ...string) *node {
-	t.Helper()
-	args = append([]string{"start", "--data-dir", dir, "--kafka-addr", "127.0.0.1:0", "--admin-addr", "127.0.0.1:0", "--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0"}, args...)
-	n := &node{cmd: command(t, environ, args...), ready: make(map[string]string), log: &clitest.SyncBuffer{}}
-	n.cmd.Stderr = n.log
-	out, err := n.cmd.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, n.cmd.Start())
-	t.Cleanup(func() {
-		n.cmd.Process.Kill() // it may have ended
-		n.cmd.Wait()         // it may have been waited for
-		if t.Failed() {
-			t.Logf("log of the node:\n%s", n.log)
-		}
-	})
-	line, err := bufio.NewReader(out).ReadString('\n')
-	require.NoError(t, err, "no ready line; log:\n%s", n.log)
-	line = strings.TrimSpace(line)
-	require.Regexp(t, readyLine, line)
-	for _, field := range strings.Fields(line)[2:] {
-		k, v, _ := strings.Cut(field, "=")
-		n.ready[k] = v
-	}
-	return n
-}
-
-// stop sends a signal and returns the exit code.
-func (n *node) stop(t *testing.T, s os.Signal) int {
-	t.Helper()
-	require.NoError(t, n.cmd.Process.Signal(s))
-	err := n.cmd.Wait()
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		return exit.ExitCode()
-	}
-	require.NoError(t, err)
-	return 0
-}
-
-// chronik runs a client command against the node.
-func (n *node) chronik(t *testing.T, in string, args ...string) result {
-	t.Helper()
-	cmd := command(t, []string{"CHRONIK_BOOTSTRAP=" + n.ready["kafka"]}, args...)
-	return runCommand(t, cmd, in)
-}
-
-func runCommand(t *testing.T, cmd *exec.Cmd, in string) result {
-	t.Helper()
-	var out, errOut bytes.Buffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(in), &out, &errOut
-	err := cmd.Start()
-	if err == nil {
-		hangs := time.AfterFunc(tier.Timeout, func() { _ = cmd.Process.Signal(syscall.SIGQUIT) }) // it prints where
-		err = cmd.Wait()
-		hangs.Stop()
-	}
-	if _, ok := errors.AsType[*exec.ExitError](err); !ok {
-		require.NoError(t, err)
-	}
-	return result{cmd.ProcessState.ExitCode(), out.String(), errOut.String()}
-}
 
 // Goal: the program serves what its own command line asks, tells its
 // addresses, and keeps everything over a clean restart. Method: 5,000 lines
@@ -150,18 +33,16 @@ func TestNodeServesItsCommandLine(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	dir := t.TempDir()
-	n := startNode(t, dir, nil)
-	for _, addr := range []string{n.ready["kafka"], n.ready["admin"]} {
+	n := startNode(t, dir)
+	for _, addr := range []string{n.Fact("kafka"), n.Fact("admin")} {
 		_, port, err := net.SplitHostPort(addr)
 		require.NoError(t, err)
 		require.NotEqual(t, "0", port)
 	}
-	require.Equal(t, "1", n.ready["node_id"])
-	require.NotEmpty(t, n.ready["took"])
-	resp, err := http.Get("http://" + n.ready["admin"] + "/ready")
-	require.NoError(t, err)
-	defer resp.Body.Close()
-	require.Equal(t, http.StatusOK, resp.StatusCode)
+	require.Equal(t, "1", n.Fact("node_id"))
+	require.NotEmpty(t, n.Fact("took"))
+	status, _ := httpGet(t, "http://"+n.Fact("admin")+"/ready", nil, "")
+	require.Equal(t, http.StatusOK, status)
 
 	n.chronik(t, "", "topic", "create", "orders", "-p", "4").ok(t)
 	n.chronik(t, "", "topic", "create", "orders").fails(t, cli.ExitFailure, `topic "orders" already exists`)
@@ -173,9 +54,9 @@ func TestNodeServesItsCommandLine(t *testing.T) {
 	s := into[produce.Summary](t, n.chronik(t, keyed.String(), "produce", "orders", "-k", `\t`, "-z", "lz4", "--json"))
 	require.Equal(t, int64(5000), s.Acknowledged)
 	require.Equal(t, 2000, strings.Count(n.chronik(t, "", "consume", "orders", "-g", "g", "--from-beginning", "-n", "2000").ok(t).out, "\n"))
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 
-	n = startNode(t, dir, nil)
+	n = startNode(t, dir)
 	require.Equal(t, 3000, strings.Count(n.chronik(t, "", "consume", "orders", "-g", "g", "--until-end").ok(t).out, "\n"))
 	last := make(map[string]int)
 	records := jsonLines[consume.Record](t, n.chronik(t, "", "consume", "orders", "--until-end", "--json").ok(t).out)
@@ -193,10 +74,21 @@ func TestNodeServesItsCommandLine(t *testing.T) {
 	require.Equal(t, "orders", into[[]topic.Info](t, n.chronik(t, "", "topic", "list", "--json"))[0].Name)
 	n.chronik(t, "", "topic", "delete", "orders", "--yes").ok(t)
 	n.chronik(t, "", "consume", "orders", "--until-end").fails(t, cli.ExitFailure, `topic "orders" does not exist`)
-	require.Zero(t, n.stop(t, os.Interrupt))
+	require.NoError(t, n.Signal(syscall.SIGINT))
+	require.Zero(t, n.Wait())
 	dumped := jsonLines[wal.DumpRecord](t, n.chronik(t, "", "dump", "wal", "--data-dir", dir, "--json").ok(t).out)
 	require.Equal(t, "file-start", dumped[0].Kind)
 	require.Contains(t, n.chronik(t, "", "dump", "wal", filepath.Join(dir, "wal"), "--entries").ok(t).out, "\n  index=")
+}
+
+// Goal: the only output of a node is one line of KEY=VALUE fields, also with named listeners.
+func TestReadyLine(t *testing.T) {
+	t.Parallel()
+	cmd, out := command(t, nil, startArgs(t.TempDir(), "--listeners", "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0")...), &clitest.SyncBuffer{}
+	cmd.Stdout = out
+	launch(t, cmd)
+	eventually(t, "a line is printed", func() bool { return strings.Contains(out.String(), "\n") })
+	require.Regexp(t, `^chronik ready( [A-Za-z_.]+=\S+)+\n$`, out.String())
 }
 
 // Goal: a second node on the same directory, or on a taken port, is refused in
@@ -205,75 +97,64 @@ func TestNodeRefusesTakenDirectoryAndPorts(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	dir := t.TempDir()
-	n := startNode(t, dir, nil)
-	free := []string{"--kafka-addr", "127.0.0.1:0", "--admin-addr", "127.0.0.1:0", "--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0"}
-	start := func(dir string, flags ...string) result {
-		return runCommand(t, command(t, nil, append(append([]string{"start", "--data-dir", dir}, free...), flags...)...), "")
-	}
+	n := startNode(t, dir)
+	start := func(dir string, flags ...string) result { return subprocess(t, startArgs(dir, flags...)...) }
 	start(dir).fails(t, cli.ExitFailure, "data directory "+dir+" is in use by another process")
 	for _, name := range []string{"kafka", "admin"} {
-		addr := n.ready[name]
+		addr := n.Fact(name)
 		_, port, err := net.SplitHostPort(addr)
 		require.NoError(t, err)
 		start(t.TempDir(), "--"+name+"-addr", addr).fails(t, cli.ExitFailure,
 			fmt.Sprintf("--%s-addr %s: port %s is taken by another process", name, addr, port))
 	}
-	both := start(t.TempDir(), "--kafka-addr", n.ready["kafka"], "--raft-addr", n.ready["raft"], "--gossip-addr", n.ready["gossip"])
+	both := start(t.TempDir(), "--kafka-addr", n.Fact("kafka"), "--raft-addr", n.Fact("raft"), "--gossip-addr", n.Fact("gossip"))
 	for _, flag := range []string{"--kafka-addr", "--raft-addr", "--gossip-addr"} {
 		both.fails(t, cli.ExitFailure, flag)
 	}
 	if runtime.GOOS == "linux" {
-		both.fails(t, cli.ExitFailure, fmt.Sprintf("process %d)", n.cmd.Process.Pid))
+		both.fails(t, cli.ExitFailure, fmt.Sprintf("process %d)", n.Pid()))
 	}
 	n.chronik(t, "a\n", "produce", "t").ok(t)
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 }
 
 // Goal: start reads flags, variables and the file, and warns of a variable it
 // does not know. Method: the three in one start.
 func TestNodeSettings(t *testing.T) {
 	t.Parallel()
-	config := filepath.Join(t.TempDir(), "chronik.yaml")
-	require.NoError(t, os.WriteFile(config, []byte("default-partitions: 3\nlog-format: json\nauto-create-topics: false\nlog-level: error\n"), 0o600))
+	config := writeText(t, "default-partitions: 3", "log-format: json", "auto-create-topics: false", "log-level: error")
 	environ := []string{"CHRONIK_DEFAULT_PARTITIONS=5", "CHRONIK_AUTO_CREATE_TOPICS=false", "CHRONIK_LOG_LEVEL=info", "CHRONIK_NOT_KNOWN=1"}
-	n := startNode(t, t.TempDir(), environ, "--config", config, "--auto-create-topics")
+	n := launch(t, command(t, environ, startArgs(t.TempDir(), "--config", config, "--auto-create-topics")...)).awaitReady(t)
 	n.chronik(t, "a\n", "produce", "made").ok(t)
 	require.Equal(t, 5, into[[]topic.Info](t, n.chronik(t, "", "topic", "list", "--json"))[0].Partitions)
 	require.Contains(t, n.log.String(), `"variable":"CHRONIK_NOT_KNOWN"`)
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 	for line := range strings.Lines(n.log.String()) {
 		require.True(t, json.Valid([]byte(line)), line)
 	}
-	bad := filepath.Join(t.TempDir(), "bad.yaml")
-	require.NoError(t, os.WriteFile(bad, []byte("kafka-adr: x\n"), 0o600))
-	runCommand(t, command(t, nil, "start", "--config", bad), "").fails(t, cli.ExitUsage, `config file `+bad+`: line 1: unknown key "kafka-adr"`)
-	runCommand(t, command(t, nil, "start", "--nope"), "").fails(t, cli.ExitUsage, "unknown flag: --nope (see 'chronik start --help')")
+	bad := writeText(t, "kafka-adr: x")
+	subprocess(t, "start", "--config", bad).fails(t, cli.ExitUsage, `config file `+bad+`: line 1: unknown key "kafka-adr"`)
+	subprocess(t, "start", "--nope").fails(t, cli.ExitUsage, "unknown flag: --nope (see 'chronik start --help')")
 }
 
 // Goal: Ctrl-C on produce reports what is acknowledged, and the exit code says
 // that the input was not read to its end.
 func TestProduceInterrupted(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, t.TempDir(), nil)
-	cmd := command(t, []string{"CHRONIK_BOOTSTRAP=" + n.ready["kafka"]}, "produce", "t")
-	in, feed := io.Pipe()
-	defer in.Close()
+	n := startNode(t, t.TempDir())
+	cmd := n.command(t, "produce", "t")
 	stdin, err := cmd.StdinPipe()
 	require.NoError(t, err)
-	errOut := &clitest.SyncBuffer{}
-	cmd.Stderr = errOut
-	require.NoError(t, cmd.Start())
-	go io.Copy(stdin, in) // ends with the process
-	_, err = feed.Write([]byte("a\nb\n"))
+	producer := launch(t, cmd)
+	_, err = stdin.Write([]byte("a\nb\n"))
 	require.NoError(t, err)
 	eventually(t, "both lines are there", func() bool {
 		return n.chronik(t, "", "consume", "t", "--until-end").out == "a\nb\n"
 	})
-	require.NoError(t, cmd.Process.Signal(os.Interrupt))
-	require.Error(t, cmd.Wait())
-	require.Equal(t, cli.ExitFailure, cmd.ProcessState.ExitCode())
-	require.Contains(t, errOut.String(), "2 records acknowledged, 0 failed")
-	require.Contains(t, errOut.String(), "chronik: interrupted before the end of the input")
+	require.NoError(t, producer.Signal(syscall.SIGINT))
+	require.Equal(t, cli.ExitFailure, producer.Wait())
+	require.Contains(t, producer.log.String(), "2 records acknowledged, 0 failed")
+	require.Contains(t, producer.log.String(), "chronik: interrupted before the end of the input")
 }
 
 // Goal: `chronik consume | head -1` ends quietly. Method: a pipe whose reader
@@ -281,14 +162,12 @@ func TestProduceInterrupted(t *testing.T) {
 func TestConsumeIntoClosedPipe(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	n := startNode(t, t.TempDir(), nil)
+	n := startNode(t, t.TempDir())
 	n.chronik(t, lines(5000), "produce", "t").ok(t)
-	cmd := command(t, []string{"CHRONIK_BOOTSTRAP=" + n.ready["kafka"]}, "consume", "t", "--from-beginning", "--group", "g")
+	cmd := n.command(t, "consume", "t", "--from-beginning", "--group", "g")
 	out, err := cmd.StdoutPipe()
 	require.NoError(t, err)
-	errOut := &clitest.SyncBuffer{}
-	cmd.Stderr = errOut
-	require.NoError(t, cmd.Start())
+	consumer := launch(t, cmd)
 	line, err := bufio.NewReaderSize(out, 16).ReadString('\n')
 	require.NoError(t, err)
 	require.Equal(t, "1\n", line)
@@ -300,8 +179,8 @@ func TestConsumeIntoClosedPipe(t *testing.T) {
 		}
 		require.Less(t, i, 19, "the member does not leave")
 	}
-	require.NoError(t, cmd.Wait())
-	require.Empty(t, errOut.String())
+	require.Zero(t, consumer.Wait())
+	require.Empty(t, consumer.log.String())
 }
 
 // Goal: a node does not start on damaged data, and its exit code says why.
@@ -310,16 +189,13 @@ func TestConsumeIntoClosedPipe(t *testing.T) {
 func TestNodeRefusesDamagedData(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	n := startNode(t, dir, nil)
+	n := startNode(t, dir)
 	n.chronik(t, "a\n", "produce", "t").ok(t)
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 	records := jsonLines[wal.DumpRecord](t, n.chronik(t, "", "dump", "wal", "--data-dir", dir, "--json").ok(t).out)
 	damaged := filepath.Join(dir, "wal", records[2].File)
-	raw, err := os.ReadFile(damaged)
-	require.NoError(t, err)
-	raw[records[2].Offset+records[2].Bytes/2] ^= 1
-	require.NoError(t, os.WriteFile(damaged, raw, 0o600))
-	r := runCommand(t, command(t, nil, "start", "--kafka-addr", "127.0.0.1:0", "--admin-addr", "127.0.0.1:0", "--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0", "--data-dir", dir), "")
+	flipBit(t, damaged, int(records[2].Offset+records[2].Bytes/2))
+	r := subprocess(t, startArgs(dir)...)
 	r.fails(t, broker.ExitStorage, "storage failure: ")
 	require.Contains(t, r.err, filepath.Base(damaged))
 	require.Empty(t, r.out)
@@ -330,28 +206,25 @@ func TestNodeRefusesDamagedData(t *testing.T) {
 func TestNodeRefusesDamagedCheckpoint(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	n := startNode(t, dir, nil)
+	n := startNode(t, dir)
 	n.chronik(t, "a\n", "produce", "t").ok(t)
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 	for _, shard := range []string{"s1", "s2"} {
 		files, err := filepath.Glob(filepath.Join(dir, "replicas", shard, "r1", "checkpoint", "*.full"))
 		require.NoError(t, err)
 		require.NotEmpty(t, files)
-		whole, err := os.ReadFile(files[0])
-		require.NoError(t, err)
-		damaged := bytes.Clone(whole)
-		damaged[len(damaged)/2] ^= 1
-		require.NoError(t, os.WriteFile(files[0], damaged, 0o600))
-		r := runCommand(t, command(t, nil, "start", "--kafka-addr", "127.0.0.1:0", "--admin-addr", "127.0.0.1:0", "--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0", "--data-dir", dir), "")
+		middle := len(readFile(t, files[0])) / 2
+		flipBit(t, files[0], middle)
+		r := subprocess(t, startArgs(dir)...)
 		r.fails(t, broker.ExitStorage, "storage failure: ")
 		require.Contains(t, r.err, files[0]+" is corrupt")
 		require.NotContains(t, r.err, "goroutine ")
 		require.Empty(t, r.out)
-		require.NoError(t, os.WriteFile(files[0], whole, 0o600))
+		flipBit(t, files[0], middle)
 	}
-	n = startNode(t, dir, nil)
+	n = startNode(t, dir)
 	require.Equal(t, "a\n", n.chronik(t, "", "consume", "t", "--until-end").ok(t).out)
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 }
 
 // Goal: a directory of a newer format, or of something else, is refused in a
@@ -359,11 +232,10 @@ func TestNodeRefusesDamagedCheckpoint(t *testing.T) {
 func TestNodeRefusesForeignDataDirectory(t *testing.T) {
 	t.Parallel()
 	newer, other := t.TempDir(), t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(newer, "node.json"), []byte(`{"format":99}`), 0o600))
+	writeFile(t, filepath.Join(newer, "node.json"), `{"format":99}`)
 	require.NoError(t, os.WriteFile(filepath.Join(other, "thesis.doc"), nil, 0o600))
-	flags := []string{"start", "--kafka-addr", "127.0.0.1:0", "--admin-addr", "127.0.0.1:0", "--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0", "--data-dir"}
-	runCommand(t, command(t, nil, append(flags, newer)...), "").fails(t, cli.ExitFailure, "is newer than this version supports")
-	runCommand(t, command(t, nil, append(flags, other)...), "").fails(t, cli.ExitFailure, "it is not a chronik data directory")
+	subprocess(t, startArgs(newer)...).fails(t, cli.ExitFailure, "is newer than this version supports")
+	subprocess(t, startArgs(other)...).fails(t, cli.ExitFailure, "it is not a chronik data directory")
 }
 
 // Goal: a node whose log and ready line nobody reads any more serves on, and stops in good
@@ -372,27 +244,19 @@ func TestNodeOutlivesReaderOfItsLog(t *testing.T) {
 	t.Parallel()
 	read, write, err := os.Pipe()
 	require.NoError(t, err)
-	listener, err := net.Listen("tcp", "127.0.0.1:0") // a port that is free
-	require.NoError(t, err)
-	addr := listener.Addr().String()
-	require.NoError(t, listener.Close())
-	n := &node{cmd: command(t, nil, "start", "--kafka-addr", addr, "--admin-addr", "127.0.0.1:0", "--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0", "--data-dir", t.TempDir())}
-	n.ready = map[string]string{"kafka": addr}
-	n.cmd.Stdout, n.cmd.Stderr = write, write
-	require.NoError(t, n.cmd.Start())
+	n, addr := launchWithOutput(t, write)
 	require.NoError(t, write.Close())
 	_, err = bufio.NewReaderSize(read, 16).ReadByte()
 	require.NoError(t, err)
 	require.NoError(t, read.Close())
-	eventually(t, "the node takes a record", func() bool { return n.chronik(t, "a\n", "produce", "t").code == 0 })
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	eventually(t, "the node takes a record", func() bool { return chronik(t, "a\n", "produce", "t", "-b", addr).code == 0 })
+	n.stop(t)
 }
 
 // Goal: a start that fails, or is given up, logs no errors of its own making.
 func TestFailedStartSaysOneThing(t *testing.T) {
 	t.Parallel()
-	r := runCommand(t, command(t, nil, "start", "--kafka-addr", "127.0.0.1:0", "--admin-addr", "127.0.0.1:0", "--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0",
-		"--data-dir", t.TempDir(), "--gossip-keys", "/does/not/exist"), "")
+	r := subprocess(t, startArgs(t.TempDir(), "--gossip-keys", "/does/not/exist")...)
 	r.fails(t, cli.ExitFailure, "gossip-keys: open /does/not/exist: no such file or directory")
 	require.Equal(t, 1, strings.Count(r.err, "\n"), r.err)
 }
@@ -403,7 +267,7 @@ func TestNodeStartsOnFreshVolume(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "lost+found"), 0o700))
 	for range 2 {
-		require.Zero(t, startNode(t, dir, nil).stop(t, syscall.SIGTERM))
+		startNode(t, dir).stop(t)
 	}
 }
 
@@ -412,21 +276,20 @@ func TestNodeStartsOnFreshVolume(t *testing.T) {
 func TestSignalsInPairsStopInGoodOrder(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	n := startNode(t, t.TempDir(), nil)
+	n := startNode(t, t.TempDir())
 	n.chronik(t, lines(5), "produce", "t").ok(t)
-	cmd := command(t, []string{"CHRONIK_BOOTSTRAP=" + n.ready["kafka"]}, "consume", "t", "--from-beginning", "--group", "g")
+	cmd := n.command(t, "consume", "t", "--from-beginning", "--group", "g")
 	out := &clitest.SyncBuffer{}
 	cmd.Stdout = out
-	require.NoError(t, cmd.Start())
+	consumer := launch(t, cmd)
 	eventually(t, "all is printed", func() bool { return strings.Count(out.String(), "\n") == 5 })
-	consumer := &node{cmd: cmd}
-	require.NoError(t, cmd.Process.Signal(os.Interrupt))
-	require.Zero(t, consumer.stop(t, syscall.SIGTERM))
+	require.NoError(t, consumer.Signal(syscall.SIGINT))
+	consumer.stop(t)
 	d := into[group.Description](t, n.chronik(t, "", "group", "describe", "g", "--json"))
 	require.Equal(t, "Empty", d.State)
 	require.EqualValues(t, 5, *d.Partitions[0].Committed)
 
-	require.NoError(t, n.cmd.Process.Signal(os.Interrupt))
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	require.NoError(t, n.Signal(syscall.SIGINT))
+	n.stop(t)
 	require.Contains(t, n.log.String(), `"message":"stopped"`)
 }

@@ -3,7 +3,6 @@ package e2e
 import (
 	"net"
 	"path/filepath"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,15 +16,15 @@ func TestServiceManagerIsTold(t *testing.T) {
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
 	require.NoError(t, err)
 	defer manager.Close()
-	n := startNode(t, t.TempDir(), []string{"NOTIFY_SOCKET=" + socket})
+	n := launch(t, command(t, []string{"NOTIFY_SOCKET=" + socket}, startArgs(t.TempDir())...)).awaitReady(t)
 	read := func() string {
 		buf := make([]byte, 1000)
 		size, err := manager.Read(buf)
 		require.NoError(t, err)
 		return string(buf[:size])
 	}
-	require.Equal(t, "READY=1\nSTATUS=waiting for the cluster, http://"+n.ready["admin"]+"/ready has the reason", read())
-	require.Equal(t, "STATUS=serving Kafka clients at "+n.ready["kafka"], read())
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	require.Equal(t, "READY=1\nSTATUS=waiting for the cluster, http://"+n.Fact("admin")+"/ready has the reason", read())
+	require.Equal(t, "STATUS=serving Kafka clients at "+n.Fact("kafka"), read())
+	n.stop(t)
 	require.Equal(t, "STOPPING=1\nSTATUS=stopping", read())
 }

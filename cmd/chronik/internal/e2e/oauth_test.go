@@ -4,11 +4,9 @@ package e2e
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"net/http"
 	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -27,8 +25,8 @@ func TestOAuthOnASecuredNode(t *testing.T) {
 	issuer, dir, audit := oauthtest.New(false), t.TempDir(), filepath.Join(t.TempDir(), "audit.log")
 	t.Cleanup(issuer.Close)
 	jwks := writeText(t, string(issuer.JWKS()))
-	n := startNode(t, dir, nil, "--secure", "--audit-log", audit, "--oauth-jwks", jwks, "--oauth-issuer", oauthtest.Name, "--oauth-audience", "other,"+oauthtest.Audience)
-	ca, api := filepath.Join(dir, "secure", "ca.pem"), "--admin="+n.ready["admin"]
+	n := startNode(t, dir, "--secure", "--audit-log", audit, "--oauth-jwks", jwks, "--oauth-issuer", oauthtest.Name, "--oauth-audience", "other,"+oauthtest.Audience)
+	ca, api := filepath.Join(dir, "secure", "ca.pem"), "--admin="+n.Fact("admin")
 	as := func(token string, args ...string) result {
 		return n.chronik(t, "", append(args, "--tls-ca", ca, "--oauth-token-file", writeText(t, token))...)
 	}
@@ -52,19 +50,11 @@ func TestOAuthOnASecuredNode(t *testing.T) {
 	issuer.Down.Store(true)
 	n.chronik(t, "", "topic", "list", "--command-config", grant).fails(t, cli.ExitFailure, "HTTP status 503")
 
-	pem, err := os.ReadFile(ca)
-	require.NoError(t, err)
-	trust := &tls.Config{RootCAs: x509.NewCertPool()}
-	trust.RootCAs.AppendCertsFromPEM(pem)
-	requireOAuthIsStatic(t, n.ready["kafka"], trust, token, jwks)
+	trust := trusting(t, ca)
+	requireOAuthIsStatic(t, n.Fact("kafka"), trust, token, jwks)
 	status := func(token string) int {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+n.ready["admin"]+"/metrics", http.NoBody)
-		require.NoError(t, err)
-		req.Header.Set("Authorization", "Bearer "+token)
-		resp, err := (&http.Client{Transport: &http.Transport{TLSClientConfig: trust.Clone(), DisableKeepAlives: true}}).Do(req)
-		require.NoError(t, err)
-		resp.Body.Close()
-		return resp.StatusCode
+		code, _ := httpGet(t, "https://"+n.Fact("admin")+"/metrics", trust, "Bearer "+token)
+		return code
 	}
 	require.Equal(t, http.StatusOK, status(issuer.Token("admin", oauthtest.Claims{"groups": make([]int, 23<<10)})))
 	require.Equal(t, http.StatusUnauthorized, status(issuer.Invalid("admin")["oversized"]))
@@ -72,20 +62,17 @@ func TestOAuthOnASecuredNode(t *testing.T) {
 	require.NoError(t, os.Remove(jwks))
 	require.Equal(t, http.StatusServiceUnavailable, status(issuer.Token("admin", nil)))
 
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
-	records, err := os.ReadFile(audit)
-	require.NoError(t, err)
-	require.Contains(t, string(records), "is not in oauth-audience")
+	n.stop(t)
+	records := readFile(t, audit)
+	require.Contains(t, records, "is not in oauth-audience")
 	require.Contains(t, n.log.String(), "is not in oauth-audience")
-	require.NotRegexp(t, `eyJ[\w-]{16}`, string(records)+n.log.String())
+	require.NotRegexp(t, `eyJ[\w-]{16}`, records+n.log.String())
 }
 
 // requireOAuthIsStatic checks that the JWKS setting is reported by Kafka's name, as read-only.
 func requireOAuthIsStatic(t *testing.T, addr string, trust *tls.Config, token, jwks string) {
 	t.Helper()
-	c, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DialTLSConfig(trust.Clone()), kgo.SASL(oauth.Auth{Token: token}.AsMechanism()))
-	require.NoError(t, err)
-	defer c.Close()
+	c := newClient(t, addr, kgo.DialTLSConfig(trust.Clone()), kgo.SASL(oauth.Auth{Token: token}.AsMechanism()))
 	req, resource := kmsg.NewPtrDescribeConfigsRequest(), kmsg.NewDescribeConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName, resource.ConfigNames = kmsg.ConfigResourceTypeBroker, "1", []string{"sasl.oauthbearer.jwks.endpoint.url"}
 	req.Resources = append(req.Resources, resource)

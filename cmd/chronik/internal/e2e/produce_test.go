@@ -1,10 +1,10 @@
 package e2e
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -132,18 +132,11 @@ func TestProduceToUnknownTopicOrPartition(t *testing.T) {
 // pseudo terminal.
 func TestProduceShowsProgressOnATerminal(t *testing.T) {
 	fake(t, "t")
-	user, program := pty(t)
-	var shown bytes.Buffer
-	copied := make(chan struct{})
-	go func() {
-		defer close(copied)
-		io.Copy(&shown, user) // ends with EIO when the program's end is closed
-	}()
-	require.Zero(t, root.Run(t.Context(), []string{"produce", "t"}, strings.NewReader(lines(3000)), io.Discard, program))
-	require.NoError(t, program.Close())
-	<-copied
-	require.Contains(t, shown.String(), "3000 records acknowledged")
-	require.Contains(t, shown.String(), "\r")
+	shown := onTerminal(t, func(screen *os.File) {
+		require.Zero(t, root.Run(t.Context(), []string{"produce", "t"}, strings.NewReader(lines(3000)), io.Discard, screen))
+	})
+	require.Contains(t, shown, "3000 records acknowledged")
+	require.Contains(t, shown, "\r")
 	require.NotContains(t, chronik(t, lines(3000), "produce", "t").ok(t).err, "\r")
 }
 

@@ -97,10 +97,7 @@ func TestProfileKeepsCredentials(t *testing.T) {
 // Goal: with a file that lists only brokers, an admin API is used only if it is their cluster's.
 func TestAdminAPIMustBelongToTheFilesCluster(t *testing.T) {
 	noProfiles(t)
-	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID("mine"))
-	require.NoError(t, err)
-	t.Cleanup(c.Close)
-	broker := c.ListenAddrs()[0]
+	broker := newFake(t, kfake.ClusterID("mine")).ListenAddrs()[0]
 	file := writeText(t, "bootstrap.servers="+broker)
 	for _, admin := range []string{adminOf(t, "by address", broker), adminOf(t, "mine", "127.0.0.1:1")} {
 		t.Setenv("CHRONIK_ADMIN", admin)

@@ -18,20 +18,20 @@ func TestRebalancedClusterSurvivesTheLossOfARack(t *testing.T) {
 	c.nodes[0].chronik(t, lines(10), "produce", "t").ok(t)
 	var late []*node
 	for _, rack := range []string{"b", "c"} {
-		late = append(late, startNode(t, t.TempDir(), nil, "--rack", rack, "--data-shards", "1", "--join", c.gossip[0]))
+		late = append(late, startNode(t, t.TempDir(), "--rack", rack, "--data-shards", "1", "--join", c.gossip[0]))
 	}
 	n := late[0]
 	eventually(t, "the doctor names the rack", func() bool {
-		r := runCommand(t, command(t, []string{"CHRONIK_ADMIN=" + n.ready["admin"]}, "doctor", "check"), "")
+		r := n.admin(t, "doctor", "check")
 		return strings.Contains(r.out, "(metadata)") && strings.Contains(r.out, "if rack a failed")
 	})
 
-	require.Contains(t, n.cluster(t, "rebalance").ok(t).out, "gives up its vote")
+	require.Contains(t, n.admin(t, "cluster", "rebalance").ok(t).out, "gives up its vote")
 	problems := n.clusterStatus(t).Problems
 	require.False(t, slices.ContainsFunc(problems, func(p string) bool { return strings.Contains(p, "rack") }), "%q", problems)
 
 	for _, lost := range c.nodes {
-		lost.kill(t)
+		require.NoError(t, lost.Kill())
 	}
 	eventually(t, "a topic is created", func() bool { return n.chronik(t, "a\n", "produce", "after").code == 0 })
 	n.chronik(t, "last\n", "produce", "t").ok(t)

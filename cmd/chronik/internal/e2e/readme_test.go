@@ -1,9 +1,7 @@
 package e2e
 
 import (
-	"os"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -14,12 +12,10 @@ import (
 // data directory are the test's own, from the environment.
 func TestCommandsOfTheReadme(t *testing.T) {
 	t.Parallel()
-	raw, err := os.ReadFile("../../../../README.md")
-	require.NoError(t, err)
 	const run = "go run ./cmd/chronik "
 	var started *node
 	var outputs []string
-	for line := range strings.Lines(string(raw)) {
+	for line := range strings.Lines(readFile(t, "../../../../README.md")) {
 		line, _, _ = strings.Cut(strings.TrimSpace(line), "#")
 		before, args, ok := strings.Cut(line, run)
 		if !ok {
@@ -27,7 +23,7 @@ func TestCommandsOfTheReadme(t *testing.T) {
 		}
 		in := strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(before), "echo "), " |")
 		if strings.TrimSpace(args) == "start" {
-			started = startNode(t, t.TempDir(), nil)
+			started = startNode(t, t.TempDir())
 			continue
 		}
 		require.NotNil(t, started, "%s needs a node", line)
@@ -35,5 +31,5 @@ func TestCommandsOfTheReadme(t *testing.T) {
 	}
 	require.Len(t, outputs, 2)
 	require.Equal(t, "hello\n", outputs[1])
-	require.Zero(t, started.stop(t, syscall.SIGTERM))
+	started.stop(t)
 }

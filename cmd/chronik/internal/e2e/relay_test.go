@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"os"
-	"syscall"
 	"testing"
 	"time"
 
@@ -10,6 +9,15 @@ import (
 
 	"chronik/internal/tier"
 )
+
+// launchWithOutput starts a node whose stdout and stderr are out, and returns its Kafka address.
+func launchWithOutput(t *testing.T, out *os.File, flags ...string) (n *node, addr string) {
+	t.Helper()
+	addr = freeAddr(t)
+	cmd := command(t, nil, startArgs(t.TempDir(), append(flags, "--kafka-addr", addr)...)...)
+	cmd.Stdout, cmd.Stderr = out, out
+	return launch(t, cmd), addr
+}
 
 // Goal: a node whose log and ready line nobody reads, though somebody could, serves and stops.
 // Method: both go to a pipe that is full.
@@ -23,12 +31,7 @@ func TestNodeOutlivesHangingReaderOfItsLog(t *testing.T) {
 	require.NoError(t, write.SetWriteDeadline(time.Now().Add(100*time.Millisecond)))
 	_, err = write.Write(make([]byte, 16<<20))
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded, "the pipe is full")
-	addr := freeAddr(t)
-	n := &node{ready: map[string]string{"kafka": addr}, cmd: command(t, nil, "start", "--log-level", "debug", "--kafka-addr", addr,
-		"--admin-addr", "127.0.0.1:0", "--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0", "--data-dir", t.TempDir())}
-	n.cmd.Stdout, n.cmd.Stderr = write, write
-	require.NoError(t, n.cmd.Start())
-	defer n.cmd.Process.Kill()
-	eventually(t, "the node takes a record", func() bool { return n.chronik(t, "a\n", "produce", "t").code == 0 })
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n, addr := launchWithOutput(t, write, "--log-level", "debug")
+	eventually(t, "the node takes a record", func() bool { return chronik(t, "a\n", "produce", "t", "-b", addr).code == 0 })
+	n.stop(t)
 }

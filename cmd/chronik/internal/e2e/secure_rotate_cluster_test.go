@@ -5,7 +5,6 @@ package e2e
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/base64"
 	"fmt"
 	"io"
@@ -16,7 +15,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -36,16 +34,16 @@ import (
 
 // rotatedCluster is three secured processes and the files before and after a rotation.
 type rotatedCluster struct {
-	testCluster
+	*trio
 	old, next bundleFiles
 }
 
 // as runs a command against a node with the first user's file.
 func (c *rotatedCluster) as(files bundleFiles, node int, args ...string) result {
 	c.t.Helper()
-	target := []string{"--bootstrap", c.nodes[node].ready["kafka"]}
+	target := []string{"--bootstrap", c.nodes[node].Fact("kafka")}
 	if args[0] == "secure" || args[0] == "cluster" || args[0] == "doctor" {
-		target = []string{"--admin", c.nodes[node].ready["admin"]}
+		target = []string{"--admin", c.nodes[node].Fact("admin")}
 	}
 	return chronik(c.t, "", append(append(args, target...), "--command-config", files.Client)...)
 }
@@ -57,7 +55,7 @@ func (c *rotatedCluster) rotate(timeout time.Duration) result {
 // awaitRotateNames repeats an interrupted command until it names what it waits for.
 func (c *rotatedCluster) awaitRotateNames(node int, state string) {
 	c.t.Helper()
-	want := regexp.MustCompile(`not complete: waiting for node ` + c.nodes[node].ready["node_id"] + ` \([^)]*\), which ` + state + `[^;]*$`)
+	want := regexp.MustCompile(`not complete: waiting for node ` + c.nodes[node].Fact("node_id") + ` \([^)]*\), which ` + state + `[^;]*$`)
 	eventually(c.t, "the command names the node that "+state, func() bool {
 		r := c.rotate(1500 * time.Millisecond)
 		require.Equal(c.t, cli.ExitFailure, r.code)
@@ -66,24 +64,15 @@ func (c *rotatedCluster) awaitRotateNames(node int, state string) {
 }
 
 func (c *rotatedCluster) deliver(node int) {
-	raw, err := os.ReadFile(c.next.Bundle)
-	require.NoError(c.t, err)
-	require.NoError(c.t, os.WriteFile(filepath.Join(c.dirs[node], "secure", "next.bundle"), raw, 0o600))
+	writeFile(c.t, filepath.Join(c.dirs[node], "secure", "next.bundle"), readFile(c.t, c.next.Bundle))
 }
 
 // client returns a Kafka client that trusts both CAs.
 func (c *rotatedCluster) client(user, password string, opts ...kgo.Opt) *kgo.Client {
-	raw, err := os.ReadFile(c.next.Authorities)
-	require.NoError(c.t, err)
-	roots := x509.NewCertPool()
-	require.True(c.t, roots.AppendCertsFromPEM(raw))
-	client, err := kgo.NewClient(append(opts,
-		kgo.SeedBrokers(c.nodes[0].ready["kafka"]), kgo.DialTLSConfig(&tls.Config{RootCAs: roots}), kgo.MetadataMinAge(100*time.Millisecond),
+	return newClient(c.t, c.nodes[0].Fact("kafka"), append(opts,
+		kgo.DialTLSConfig(trusting(c.t, c.next.Authorities)), kgo.MetadataMinAge(100*time.Millisecond),
 		kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()), kgo.ConnIdleTimeout(10*time.Minute),
 	)...)
-	require.NoError(c.t, err)
-	c.t.Cleanup(client.Close)
-	return client
 }
 
 // load produces 0, 1, 2 and so on as alice, and checks on every node that her ACLs stay enforced.
@@ -120,8 +109,7 @@ func (c *rotatedCluster) load() (stop func() int) {
 func TestRotationUnderLoad(t *testing.T) {
 	t.Parallel()
 	c := &rotatedCluster{old: initBundle(t)}
-	c.testCluster = testCluster{t: t, peers: []string{freeAddr(t), freeAddr(t), freeAddr(t)}, args: []string{"--secure-bundle", c.old.Bundle}}
-	c.start(0, 1, 2)
+	c.trio = startTrio(t, "--secure-bundle", c.old.Bundle)
 	backupDir := filepath.Join(t.TempDir(), "backup")
 	for _, args := range [][]string{
 		{"topic", "create", "saved", "--partitions", "1"},
@@ -155,7 +143,7 @@ func TestRotationUnderLoad(t *testing.T) {
 		raw, _ := os.ReadFile(filepath.Join(c.dirs[1], "secure", "rotation.json"))
 		return len(raw) > 0 && !strings.Contains(string(raw), `"phase":1`)
 	})
-	c.nodes[1].kill(t)
+	require.NoError(t, c.nodes[1].Kill())
 	c.awaitRotateNames(1, "does not respond")
 	c.start(1) // with the old --secure-bundle
 	require.Contains(t, c.rotate(waitMax).ok(t).out, "rotation complete")
@@ -164,7 +152,7 @@ func TestRotationUnderLoad(t *testing.T) {
 	require.Error(t, err, "a connection of the old password is still open")
 	_, err = token.Redeem(t.Context())
 	require.Error(t, err)
-	require.Zero(t, c.nodes[2].stop(t, syscall.SIGTERM))
+	c.nodes[2].stop(t)
 	c.start(2)
 	require.Contains(t, c.nodes[2].log.String(), "a rotation has replaced this bundle")
 	var want strings.Builder
@@ -180,7 +168,7 @@ func TestRotationUnderLoad(t *testing.T) {
 	require.Equal(t, 1, into[engine.Restored](t, c.as(c.next, 0, "restore", backupDir, "--json")).Users)
 	bob := c.client("bob", "q")
 	eventually(t, "a user of the earlier backup authenticates", func() bool { return bob.Ping(t.Context()) == nil })
-	startNode(t, t.TempDir(), nil, "--secure-token", strings.TrimSpace(c.as(c.next, 0, "secure", "invite").ok(t).out))
+	startNode(t, t.TempDir(), "--secure-token", strings.TrimSpace(c.as(c.next, 0, "secure", "invite").ok(t).out))
 }
 
 func (c *rotatedCluster) requireOldSecretsRejected(node int) {
@@ -195,7 +183,7 @@ func (c *rotatedCluster) requireOldSecretsRejected(node int) {
 	link := func(files pki.Paths) error {
 		pair, err := tls.LoadX509KeyPair(files.Nodes, files.Nodes)
 		require.NoError(t, err)
-		conn, err := tls.Dial("tcp", c.nodes[node].ready["raft"], &tls.Config{
+		conn, err := tls.Dial("tcp", c.nodes[node].Fact("raft"), &tls.Config{
 			InsecureSkipVerify:   true,
 			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil },
 		})
@@ -206,15 +194,13 @@ func (c *rotatedCluster) requireOldSecretsRejected(node int) {
 		return err
 	}
 	join := func(files pki.Paths) error {
-		line, err := os.ReadFile(files.GossipKeys)
-		require.NoError(t, err)
-		key, err := base64.StdEncoding.DecodeString(string(line))
+		key, err := base64.StdEncoding.DecodeString(readFile(t, files.GossipKeys))
 		require.NoError(t, err)
 		self := gossip.Node{Name: "probe" + strconv.Itoa(node), BootEpoch: 1, RaftAddr: freeAddr(t)}
 		g, err := gossip.Open(gossip.Options{BindAddr: "127.0.0.1:0", Self: self, Keys: [][]byte{key}, Events: func(gossip.Event) {}})
 		require.NoError(t, err)
 		defer g.Shutdown()
-		_, err = g.Join(t.Context(), []string{c.nodes[node].ready["gossip"]})
+		_, err = g.Join(t.Context(), []string{c.nodes[node].Fact("gossip")})
 		return err
 	}
 	old, next := nodeFiles(t, c.old.Bundle), nodeFiles(t, c.next.Bundle)

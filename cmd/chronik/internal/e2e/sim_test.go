@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"encoding/json"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,16 +12,13 @@ import (
 
 // Goal: seeds run, and the result says how many and what they did.
 func TestSimRunsSeeds(t *testing.T) {
-	r := chronik(t, "", "sim", "--seeds", "1..4", "--json").ok(t)
-	var got sim.Result
-	require.NoError(t, json.Unmarshal([]byte(r.out), &got))
+	got := into[sim.Result](t, chronik(t, "", "sim", "--seeds", "1..4", "--json"))
 	require.Equal(t, 4, got.Seeds)
 	require.Empty(t, got.Failed)
 	require.Positive(t, got.Steps)
 	require.Positive(t, got.Checked)
 	require.Positive(t, got.Counts["records acknowledged"])
-	r = chronik(t, "", "sim", "--seed", "2").ok(t)
-	require.Contains(t, r.out, "1 seeds, 0 failed")
+	require.Contains(t, chronik(t, "", "sim", "--seed", "2").ok(t).out, "1 seeds, 0 failed")
 }
 
 // Goal: the trace of a seed is its steps, the same each time.

@@ -20,9 +20,8 @@ func TestStartCheck(t *testing.T) {
 	t.Setenv("CHRONIK_RAK", "x")
 	check := func(text string, args ...string) result {
 		t.Helper()
-		require.NoError(t, os.WriteFile(config, []byte(text), 0o600))
-		free := []string{"--kafka-addr", "127.0.0.1:0", "--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0", "--admin-addr", "127.0.0.1:0"}
-		r := chronik(t, "", append(append([]string{"start", "--check", "--config", config, "--data-dir", data}, free...), args...)...)
+		writeFile(t, config, text)
+		r := chronik(t, "", append(startArgs(data, "--check", "--config", config), args...)...)
 		require.NoDirExists(t, data)
 		return r
 	}
@@ -42,7 +41,7 @@ func TestStartCheck(t *testing.T) {
 	}
 
 	keys := filepath.Join(dir, "keys")
-	require.NoError(t, os.WriteFile(keys, []byte("no key"), 0o600))
+	writeFile(t, keys, "no key")
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer ln.Close()
@@ -57,11 +56,8 @@ func TestStartCheck(t *testing.T) {
 func TestStartNeedsWhatTheMachineHas(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "secrets")
-	require.NoError(t, os.WriteFile(file, []byte("hunter2\n"), 0o600))
-	start := func(args ...string) result {
-		all := []string{"start", "--kafka-addr", "127.0.0.1:0", "--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0", "--admin-addr", "127.0.0.1:0", "--data-dir", filepath.Join(dir, "data")}
-		return chronik(t, "", append(all, args...)...)
-	}
+	writeFile(t, file, "hunter2\n")
+	start := func(args ...string) result { return chronik(t, "", startArgs(filepath.Join(dir, "data"), args...)...) }
 	for _, c := range []struct{ args, says []string }{
 		{[]string{"--data-dir", file}, []string{"data directory " + file, "not a directory; choose another one with --data-dir"}},
 		{[]string{"--data-dir", filepath.Join(file, "below")}, []string{"not a directory; choose another one"}},

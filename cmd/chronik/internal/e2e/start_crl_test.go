@@ -27,7 +27,7 @@ func TestRevokedCertificatesAreRejected(t *testing.T) {
 	pair, alice, bob := ca.Issue(t, pkix.Name{CommonName: "node"}, valid), ca.Issue(t, pkix.Name{CommonName: "alice"}, valid), ca.Issue(t, pkix.Name{CommonName: "bob"}, valid)
 	crl, auditLog := filepath.Join(dir, "crl"), filepath.Join(dir, "audit")
 	certstest.Write(t, crl, "X509 CRL", ca.CRL(t, valid))
-	n := startNode(t, t.TempDir(), nil, "--listeners", "SSL://127.0.0.1:0", "--tls-min-version", "1.3", "--audit-log", auditLog, "--admin-login", "--super-users", "User:CN=bob",
+	n := startNode(t, t.TempDir(), "--listeners", "SSL://127.0.0.1:0", "--tls-min-version", "1.3", "--audit-log", auditLog, "--admin-login", "--super-users", "User:CN=bob",
 		"--kafka-tls-cert", pair.Cert, "--kafka-tls-key", pair.Key, "--kafka-tls-client-ca", ca.File, "--kafka-tls-client-crl", crl,
 		"--admin-tls-cert", pair.Cert, "--admin-tls-key", pair.Key, "--admin-tls-client-ca", ca.File, "--admin-tls-client-crl", crl)
 	requests := map[string]string{
@@ -35,7 +35,7 @@ func TestRevokedCertificatesAreRejected(t *testing.T) {
 		"admin": "GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n",
 	}
 	dial := func(server string, who certstest.Pair) *tls.Conn {
-		nc, err := tls.Dial("tcp", n.ready[server], &tls.Config{RootCAs: ca.Pool(), Certificates: []tls.Certificate{who.TLS}})
+		nc, err := tls.Dial("tcp", n.Fact(server), &tls.Config{RootCAs: ca.Pool(), Certificates: []tls.Certificate{who.TLS}})
 		require.NoError(t, err)
 		t.Cleanup(func() { nc.Close() })
 		require.NoError(t, nc.SetDeadline(time.Now().Add(time.Minute)))
@@ -51,12 +51,12 @@ func TestRevokedCertificatesAreRejected(t *testing.T) {
 		revoked[server], kept[server] = dial(server, alice), dial(server, bob)
 		require.NoError(t, ask(server, revoked[server]))
 		require.NoError(t, ask(server, kept[server]))
-		_, err := tls.Dial("tcp", n.ready[server], &tls.Config{RootCAs: ca.Pool(), MaxVersion: tls.VersionTLS12})
+		_, err := tls.Dial("tcp", n.Fact(server), &tls.Config{RootCAs: ca.Pool(), MaxVersion: tls.VersionTLS12})
 		require.ErrorContains(t, err, "protocol version", server)
 	}
 
 	require.NoError(t, os.WriteFile(crl, ca.CRL(t, -time.Hour, alice.TLS.Leaf), 0o600))
-	require.NoError(t, n.cmd.Process.Signal(syscall.SIGHUP))
+	require.NoError(t, n.Signal(syscall.SIGHUP))
 	for server := range requests {
 		_, err := io.Copy(io.Discard, revoked[server])
 		require.NotErrorIs(t, err, os.ErrDeadlineExceeded, server)
@@ -64,12 +64,12 @@ func TestRevokedCertificatesAreRejected(t *testing.T) {
 		require.NoError(t, ask(server, kept[server]), server)
 	}
 	eventually(t, "the doctor reports the expired CRL", func() bool {
-		out := n.chronik(t, "", "doctor", "check", "--json", "--admin", n.ready["admin"], "--tls-ca", ca.File, "--tls-cert", bob.Cert, "--tls-key", bob.Key).out
+		out := n.chronik(t, "", "doctor", "check", "--json", "--admin", n.Fact("admin"), "--tls-ca", ca.File, "--tls-cert", bob.Cert, "--tls-key", bob.Key).out
 		return strings.Contains(out, "CRL for Kafka clients") && strings.Contains(out, "CRL for operators")
 	})
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 	for _, via := range []string{"TLSHandshake", "AdminAuthenticate"} {
-		require.Regexp(t, via+`.*CN=alice.*is revoked`, string(certstest.Join(t, auditLog)))
+		require.Regexp(t, via+`.*CN=alice.*is revoked`, readFile(t, auditLog))
 	}
 }
 
@@ -78,11 +78,11 @@ func TestRevokedCertificatesAreRejected(t *testing.T) {
 func TestDoctorComparesNodesAndNames(t *testing.T) {
 	t.Parallel()
 	pair, gossip := certstest.New(t).Issue(t, pkix.Name{CommonName: "node"}, 100*24*time.Hour), freeAddr(t)
-	startNode(t, t.TempDir(), nil, "--gossip-addr", gossip)
-	n := startNode(t, t.TempDir(), nil, "--join", gossip, "--listeners", "SSL://127.0.0.1:0", "--advertised-listeners", "SSL://127.0.0.2:0",
+	startNode(t, t.TempDir(), "--gossip-addr", gossip)
+	n := startNode(t, t.TempDir(), "--join", gossip, "--listeners", "SSL://127.0.0.1:0", "--advertised-listeners", "SSL://127.0.0.2:0",
 		"--kafka-tls-cert", pair.Cert, "--kafka-tls-key", pair.Key)
 	eventually(t, "both are reported", func() bool {
-		out := n.chronik(t, "", "doctor", "check", "--json", "--admin", n.ready["admin"]).out
+		out := n.chronik(t, "", "doctor", "check", "--json", "--admin", n.Fact("admin")).out
 		return strings.Contains(out, "lacks the name 127.0.0.2") && strings.Contains(out, "disagree on TLS on all Kafka listeners: it is enabled on node 2 and disabled on node 1")
 	})
 }

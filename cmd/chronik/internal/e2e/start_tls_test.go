@@ -5,7 +5,6 @@ package e2e
 import (
 	"crypto/tls"
 	"crypto/x509/pkix"
-	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -24,7 +23,7 @@ func TestNodeEncryptsConnections(t *testing.T) {
 	ca := certstest.New(t)
 	pair, next := ca.Issue(t, pkix.Name{CommonName: "node"}, time.Hour), ca.Issue(t, pkix.Name{CommonName: "next"}, 100*24*time.Hour)
 	alice := ca.Issue(t, pkix.Name{CommonName: "alice", Organization: []string{"Acme"}}, time.Hour)
-	n := startNode(t, t.TempDir(), nil, "--listeners", "SSL://127.0.0.1:0", "--kafka-tls-cert", pair.Cert, "--kafka-tls-key", pair.Key,
+	n := startNode(t, t.TempDir(), "--listeners", "SSL://127.0.0.1:0", "--kafka-tls-cert", pair.Cert, "--kafka-tls-key", pair.Key,
 		"--kafka-tls-client-ca", ca.File, "--kafka-tls-principals", "RULE:CN=([a-z]+),.*/$1/")
 	everyCommandOf := func(flags ...string) {
 		t.Helper()
@@ -37,21 +36,18 @@ func TestNodeEncryptsConnections(t *testing.T) {
 	n.chronik(t, "", "topic", "list").fails(t, cli.ExitFailure, "see --tls")
 	n.chronik(t, "", "topic", "list", "--tls-ca", ca.File).fails(t, cli.ExitFailure, "see --tls-cert")
 	n.chronik(t, "", "topic", "list", "--tls").fails(t, cli.ExitFailure, "--tls-ca")
-	admin := []string{"doctor", "check", "--admin", n.ready["admin"]}
+	admin := []string{"doctor", "check", "--admin", n.Fact("admin")}
 	require.Contains(t, n.chronik(t, "", admin...).out, "the certificate for Kafka clients expires at")
 
 	config := &tls.Config{RootCAs: ca.Pool(), Certificates: []tls.Certificate{alice.TLS}}
-	before, err := tls.Dial("tcp", n.ready["kafka"], config)
+	before, err := tls.Dial("tcp", n.Fact("kafka"), config)
 	require.NoError(t, err)
 	defer before.Close()
-	for to, from := range map[string]string{pair.Cert: next.Cert, pair.Key: next.Key} {
-		raw, err := os.ReadFile(from)
-		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(to, raw, 0o600))
-	}
-	require.NoError(t, n.cmd.Process.Signal(syscall.SIGHUP))
+	writeFile(t, pair.Cert, readFile(t, next.Cert))
+	writeFile(t, pair.Key, readFile(t, next.Key))
+	require.NoError(t, n.Signal(syscall.SIGHUP))
 	eventually(t, "the new certificate is shown", func() bool {
-		nc, err := tls.Dial("tcp", n.ready["kafka"], config)
+		nc, err := tls.Dial("tcp", n.Fact("kafka"), config)
 		require.NoError(t, err, "no connection fails meanwhile")
 		defer nc.Close()
 		return nc.ConnectionState().PeerCertificates[0].Subject.CommonName == "next"
@@ -64,5 +60,5 @@ func TestNodeEncryptsConnections(t *testing.T) {
 	require.Equal(t, byte(7), answer[7])
 	eventually(t, "the finding is over", func() bool { return !strings.Contains(n.chronik(t, "", admin...).out, "certificate") })
 	everyCommandOf(own...)
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 }

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"testing"
 
@@ -32,4 +33,18 @@ func terminal(t *testing.T, typed string) *os.File {
 	_, err := user.WriteString(typed)
 	require.NoError(t, err)
 	return program
+}
+
+// onTerminal returns what run writes to a terminal.
+func onTerminal(t *testing.T, run func(screen *os.File)) string {
+	t.Helper()
+	user, program := pty(t)
+	shown := make(chan []byte, 1)
+	go func() {
+		all, _ := io.ReadAll(user) // ends with EIO when the program's end is closed
+		shown <- all
+	}()
+	run(program)
+	require.NoError(t, program.Close())
+	return string(<-shown)
 }

@@ -18,9 +18,7 @@ import (
 // openTxn writes a record in a transaction of its own and leaves it open.
 func openTxn(t *testing.T, bootstrap, id, topic string) *kgo.Client {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(bootstrap), kgo.TransactionalID(id), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	require.NoError(t, err)
-	t.Cleanup(cl.Close)
+	cl := newClient(t, bootstrap, kgo.TransactionalID(id), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	require.NoError(t, cl.BeginTransaction())
 	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte("open")}).FirstErr())
 	return cl
@@ -31,8 +29,8 @@ func openTxn(t *testing.T, bootstrap, id, topic string) *kgo.Client {
 // transaction open.
 func TestTxnLife(t *testing.T) {
 	tier.Integration(t)
-	n := startNode(t, t.TempDir(), nil)
-	t.Setenv("CHRONIK_BOOTSTRAP", n.ready["kafka"])
+	n := startNode(t, t.TempDir())
+	t.Setenv("CHRONIK_BOOTSTRAP", n.Fact("kafka"))
 	chronik(t, "", "topic", "create", "t", "-p", "1", "-r", "1").ok(t)
 	s := into[produce.Summary](t, chronik(t, "a\nb\nc\n", "produce", "t", "--transactional-id", "x", "--transaction-lines", "2", "--json"))
 	require.Equal(t, []int64{3, 2, 0}, []int64{s.Acknowledged, *s.Transactions, *s.Aborted})
@@ -42,7 +40,7 @@ func TestTxnLife(t *testing.T) {
 	r.fails(t, cli.ExitFailure, "the transaction with the last 1 record was aborted; all lines before line 3 are acknowledged")
 	require.Contains(t, r.err, "2 records acknowledged in 1 transaction")
 
-	owner := openTxn(t, n.ready["kafka"], "owner", "t")
+	owner := openTxn(t, n.Fact("kafka"), "owner", "t")
 	read := func(flags ...string) string {
 		return strings.Join(strings.Fields(chronik(t, "", append([]string{"consume", "t", "--until-end"}, flags...)...).ok(t).out), " ")
 	}

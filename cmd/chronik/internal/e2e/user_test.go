@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,15 +20,14 @@ import (
 func TestUsersLogIn(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	n := startNode(t, dir, nil, "--listeners", "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "--log-level", "debug")
+	n := startNode(t, dir, "--listeners", "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "--log-level", "debug")
 	const first, second = "Geheimnis, \"eins\"=ü", "geheimnis2"
-	file := func(secret string) string { return writeText(t, secret) }
 	as := func(mechanism, secret string, args ...string) []string {
-		return append(args, "--bootstrap", n.ready["kafka.SASL_PLAINTEXT"], "--sasl-user", "alice", "--sasl-password-file", file(secret), "--sasl-mechanism", mechanism)
+		return append(args, "--bootstrap", n.Fact("kafka.SASL_PLAINTEXT"), "--sasl-user", "alice", "--sasl-password-file", writeText(t, secret), "--sasl-mechanism", mechanism)
 	}
 	n.chronik(t, first+"\n", "user", "create", "alice", "--password-file", "-").ok(t)
-	n.chronik(t, "", "user", "create", "alice", "--password-file", file("x")).fails(t, cli.ExitFailure, `user "alice" exists`)
-	n.chronik(t, "", "user", "passwd", "bob", "--password-file", file("x")).fails(t, cli.ExitFailure, `there is no user "bob"`)
+	n.chronik(t, "", "user", "create", "alice", "--password-file", writeText(t, "x")).fails(t, cli.ExitFailure, `user "alice" exists`)
+	n.chronik(t, "", "user", "passwd", "bob", "--password-file", writeText(t, "x")).fails(t, cli.ExitFailure, `there is no user "bob"`)
 	n.chronik(t, "", "user", "create", "bob").fails(t, cli.ExitUsage, "--password-file")
 	users := into[[]cli.UserInfo](t, n.chronik(t, "", "user", "list", "--json"))
 	require.Equal(t, []cli.UserInfo{{User: "alice", Mechanisms: []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}}}, users)
@@ -44,15 +42,15 @@ func TestUsersLogIn(t *testing.T) {
 		}
 		n.chronik(t, "", nobody...).fails(t, cli.ExitFailure, "user or password is wrong")
 	}
-	n.chronik(t, "", "topic", "list", "--bootstrap", n.ready["kafka.SASL_PLAINTEXT"]).fails(t, cli.ExitFailure, "--sasl-user")
-	n.chronik(t, "", "user", "passwd", "alice", "--password-file", file(second)).ok(t)
+	n.chronik(t, "", "topic", "list", "--bootstrap", n.Fact("kafka.SASL_PLAINTEXT")).fails(t, cli.ExitFailure, "--sasl-user")
+	n.chronik(t, "", "user", "passwd", "alice", "--password-file", writeText(t, second)).ok(t)
 	n.chronik(t, "", as("PLAIN", first, "topic", "list")...).fails(t, cli.ExitFailure, "user or password is wrong")
 	n.chronik(t, "", as("SCRAM-SHA-256", second, "topic", "list")...).ok(t)
 
 	settings := access.Settings{access.Protocol: "SASL_PLAINTEXT", access.User: "alice", access.Password: second}
 	client, err := settings.Client()
 	require.NoError(t, err)
-	open, err := client.Dial(t.Context(), n.ready["kafka.SASL_PLAINTEXT"])
+	open, err := client.Dial(t.Context(), n.Fact("kafka.SASL_PLAINTEXT"))
 	require.NoError(t, err)
 	defer open.Close()
 	n.chronik(t, "", "user", "delete", "alice").fails(t, cli.ExitUsage, "needs --yes")
@@ -61,7 +59,7 @@ func TestUsersLogIn(t *testing.T) {
 	require.ErrorIs(t, err, io.EOF, "the connection ends")
 	n.chronik(t, "", as("PLAIN", second, "topic", "list")...).fails(t, cli.ExitFailure, "user or password is wrong")
 	require.Empty(t, into[[]cli.UserInfo](t, n.chronik(t, "", "user", "list", "--json")))
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 
 	dump := n.chronik(t, "", "dump", "wal", filepath.Join(dir, "wal"), "--json")
 	for name, text := range map[string]string{"log": n.log.String(), "dump": dump.out + dump.err} {

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -30,7 +29,7 @@ func TestWrongPasswordsHoldUpNobody(t *testing.T) {
 	t.Parallel()
 	const rounds = 12
 	dir := t.TempDir()
-	n := startNode(t, dir, nil, "--secure", "--log-level", "error")
+	n := startNode(t, dir, "--secure", "--log-level", "error")
 	properties := filepath.Join(dir, "secure", "admin.properties")
 	right, err := access.ReadFile(properties)
 	require.NoError(t, err)
@@ -50,7 +49,7 @@ func TestWrongPasswordsHoldUpNobody(t *testing.T) {
 		wg.Go(func() {
 			user := []string{"admin", fmt.Sprintf("nobody%d", i)}[i%2]
 			for ctx.Err() == nil {
-				nc, err := clientOf(user, rand.Text(), mechanisms[i%3]).Dial(ctx, n.ready["kafka"])
+				nc, err := clientOf(user, rand.Text(), mechanisms[i%3]).Dial(ctx, n.Fact("kafka"))
 				if err == nil {
 					inside.Add(1)
 					nc.Close()
@@ -72,5 +71,5 @@ func TestWrongPasswordsHoldUpNobody(t *testing.T) {
 	cancel()
 	wg.Wait()
 	require.Zero(t, inside.Load())
-	require.Zero(t, n.stop(t, syscall.SIGTERM))
+	n.stop(t)
 }

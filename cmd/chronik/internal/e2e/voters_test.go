@@ -2,8 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"strings"
-	"syscall"
 	"testing"
 
 	"chronik/internal/tier"
@@ -31,29 +29,24 @@ func TestPausedVoterStartsAgainByItself(t *testing.T) {
 	t.Parallel()
 	flags := []string{"--replace-voter-after", "1s"}
 	c := startTrio(t, flags...)
-	late := startNode(t, t.TempDir(), nil, append(flags, "--join", c.gossip[0])...)
-	id := late.ready["node_id"]
+	late := c.add()
+	id := late.Fact("node_id")
 	kafka, admin := freeAddr(t), freeAddr(t)
-	if code := c.nodes[2].stop(t, syscall.SIGTERM); code != 0 {
-		t.Fatalf("exit code %d", code)
-	}
+	c.nodes[2].stop(t)
 	// With ports of its own, so that it is found after it has started again.
-	c.nodes[2] = startNode(t, c.dirs[2], nil, append(flags, "--join", c.gossip[0], "--gossip-addr", c.gossip[2], "--kafka-addr", kafka, "--admin-addr", admin)...)
+	c.nodes[2] = startNode(t, c.dirs[2], append(flags, "--join", c.gossip[0], "--gossip-addr", c.gossip[2], "--kafka-addr", kafka, "--admin-addr", admin)...)
 	paused := c.nodes[2]
-	own := paused.ready["node_id"]
-	paused.cmd.Process.Signal(syscall.SIGSTOP)
-	defer paused.cmd.Process.Signal(syscall.SIGCONT)
+	own := paused.Fact("node_id")
+	paused.Pause()
 	eventually(t, "the late node votes instead", func() bool {
 		return late.metaRole(t, own) == "" && late.metaRole(t, id) == "voter"
 	})
-	paused.cmd.Process.Signal(syscall.SIGCONT)
+	paused.Resume()
 	eventually(t, "it follows again", func() bool { return paused.metaRole(t, own) != "" && late.metaRole(t, own) != "" })
-	eventually(t, "it has started again", func() bool { return strings.Contains(paused.log.String(), "restarting the node") })
+	paused.awaitLog(t, "restarting the node")
 	eventually(t, "it is ready", func() bool { return len(paused.clusterStatus(t).Nodes) == 4 })
 	paused.chronik(t, "a\n", "produce", "t").ok(t)
 	for _, n := range append(c.nodes[:], late) {
-		if code := n.stop(t, syscall.SIGTERM); code != 0 {
-			t.Fatalf("exit code %d", code)
-		}
+		n.stop(t)
 	}
 }

@@ -30,7 +30,12 @@ func NewClient(opts ...kgo.Opt) (*kgo.Client, error) {
 // Client returns a [NewClient] for one node. It is closed when the test ends.
 func Client(t testing.TB, b *broker.Broker, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	c, err := NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.Addrs().Kafka)}, opts...)...)
+	return seededClient(t, kgo.SeedBrokers(b.Addrs().Kafka), opts)
+}
+
+func seededClient(t testing.TB, seeds kgo.Opt, opts []kgo.Opt) *kgo.Client {
+	t.Helper()
+	c, err := NewClient(append([]kgo.Opt{seeds}, opts...)...)
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	return c
@@ -49,6 +54,13 @@ func CreateTopic(ctx context.Context, a *kadm.Client, partitions int32, factor i
 			return res, err
 		}
 	}
+}
+
+// MustCreateTopic requires that [CreateTopic] succeeds for a topic with the default configuration.
+func MustCreateTopic(ctx context.Context, t testing.TB, cl *kgo.Client, partitions int32, factor int16, name string) {
+	t.Helper()
+	_, err := CreateTopic(ctx, kadm.NewClient(cl), partitions, factor, nil, name)
+	require.NoError(t, err)
 }
 
 // RequestTo sends a request to the node with the given id. It refreshes the client's metadata if

@@ -118,6 +118,12 @@ func (c *Cluster) Seeds() kgo.Opt {
 	return kgo.SeedBrokers(addrs...)
 }
 
+// Client returns a [NewClient] for the running nodes. It is closed when the test ends.
+func (c *Cluster) Client(opts ...kgo.Opt) *kgo.Client {
+	c.t.Helper()
+	return seededClient(c.t, c.Seeds(), opts)
+}
+
 // ByID returns the index and the broker of the running node with the given node id.
 func (c *Cluster) ByID(node int32) (int, *broker.Broker) {
 	for i, b := range c.Nodes {

@@ -35,6 +35,16 @@ func Dial(t testing.TB, b *broker.Broker) *Conn {
 	return &Conn{t: t, TCP: nc.(*net.TCPConn)}
 }
 
+// StartAndDial starts a node and connects to it. When the test ends, the node must [Stop] cleanly
+// with the connection still open.
+func StartAndDial(t testing.TB, opts ...Option) (*broker.Broker, *Conn) {
+	t.Helper()
+	b := Start(t, opts...)
+	c := Dial(t, b)
+	t.Cleanup(func() { Stop(t, b) })
+	return b, c
+}
+
 // Write sends bytes. It ignores errors, because the node may close the connection at any point.
 func (c *Conn) Write(b []byte) { _, _ = c.TCP.Write(b) }
 

@@ -4,11 +4,9 @@
 //	func TestRecordsSurviveARestart(t *testing.T) {
 //		tier.Integration(t)
 //		t.Parallel()
-//		ctx := t.Context()
+//		ctx := brokertest.Context(t)
 //		c := brokertest.StartCluster(t, 3)
-//		admin := kadm.NewClient(brokertest.Client(t, c.Nodes[0]))
-//		_, err := brokertest.CreateTopic(ctx, admin, 3, 3, nil, "t")
-//		require.NoError(t, err)
+//		brokertest.MustCreateTopic(ctx, t, c.Client(), 3, 3, "t")
 //		acked := brokertest.ProduceRecords(ctx, t, c.Seeds(), 100)
 //		c.Restart(0)
 //		brokertest.ReadAll(ctx, t, c.Seeds(), acked)

@@ -22,6 +22,13 @@ func PositionOf(r *kgo.Record) Position { return Position{r.Partition, r.Offset}
 // Acked holds the values of acknowledged records.
 type Acked map[Position]string
 
+// Produce requires that a record is acknowledged, and adds it to a.
+func (a Acked) Produce(ctx context.Context, t testing.TB, cl *kgo.Client, r *kgo.Record) {
+	t.Helper()
+	require.NoError(t, cl.ProduceSync(ctx, r).FirstErr())
+	a[PositionOf(r)] = string(r.Value)
+}
+
 // ProduceRecords produces n records to the partitions of topic "t" in turn, one at a time.
 func ProduceRecords(ctx context.Context, t testing.TB, seeds kgo.Opt, n int) Acked {
 	t.Helper()
@@ -30,9 +37,7 @@ func ProduceRecords(ctx context.Context, t testing.TB, seeds kgo.Opt, n int) Ack
 	defer cl.Close()
 	acked := make(Acked)
 	for i := range n {
-		r := &kgo.Record{Topic: "t", Value: fmt.Append(nil, i)}
-		require.NoError(t, cl.ProduceSync(ctx, r).FirstErr())
-		acked[PositionOf(r)] = string(r.Value)
+		acked.Produce(ctx, t, cl, &kgo.Record{Topic: "t", Value: fmt.Append(nil, i)})
 	}
 	return acked
 }

@@ -12,6 +12,13 @@ import (
 	"chronik/internal/tier"
 )
 
+// Context returns a context that ends after tier.Timeout, or with the test.
+func Context(t testing.TB) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
+	t.Cleanup(cancel)
+	return ctx
+}
+
 // Eventually polls condition until it holds, and fails the test after tier.Timeout. Unlike
 // require.Eventually it calls condition on the caller's goroutine, so condition may fail the test.
 func Eventually(t testing.TB, condition func() bool, what ...any) {

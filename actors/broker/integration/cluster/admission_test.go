@@ -12,7 +12,6 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/broker/brokertest"
-	"chronik/internal/tier"
 )
 
 // A new node at the address of a missing member does not join that member's cluster unless its own
@@ -23,8 +22,7 @@ func TestNewNodeAtAReusedAddress(t *testing.T) {
 		fixedGossip(t)(cfg)
 		cfg.KafkaAddr, cfg.ClusterName = brokertest.FreeAddr(t), "first"
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	brokertest.AwaitHealthy(ctx, t, c.Nodes[1], 3)
 	c.Stop(0)
 
@@ -67,8 +65,7 @@ func TestSharedAddressCostsNoMemberItsPlace(t *testing.T) {
 	t.Parallel()
 	shared := brokertest.FreeAddr(t)
 	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) { cfg.AdvertiseKafkaAddr = shared })
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	reported := func(nodes string) {
 		brokertest.Eventually(t, func() bool {
 			return strings.Contains(strings.Join(brokertest.Status(ctx, t, c.Nodes[0]).Problems, "\n"), "nodes "+nodes+" advertise the same address, "+shared)

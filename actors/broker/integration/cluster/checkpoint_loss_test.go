@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"chronik/actors/broker"
 	"chronik/actors/broker/brokertest"
@@ -25,8 +24,7 @@ func startWithShortLogs(ctx context.Context, t *testing.T) *brokertest.Cluster {
 		fixedGossip(t)(cfg)
 		cfg.RetainLogBytes, cfg.CheckpointInterval = 1, 20*time.Millisecond
 	})
-	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(brokertest.Client(t, c.Nodes[0])), 3, 3, nil, "t")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, brokertest.Client(t, c.Nodes[0]), 3, 3, "t")
 	brokertest.AwaitHealthy(ctx, t, c.Nodes[0], 3)
 	return c
 }
@@ -36,8 +34,7 @@ func startWithShortLogs(ctx context.Context, t *testing.T) *brokertest.Cluster {
 func TestNodeWithoutSoundCheckpointsStartsAnew(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	c := startWithShortLogs(ctx, t)
 	c.Stop(1) // it remembers from now on how far it was
 	sound := brokertest.CaptureLog(&c.Configs[1])
@@ -69,8 +66,7 @@ func TestNodeWithoutSoundCheckpointsStartsAnew(t *testing.T) {
 func TestNodeWithoutWhatASnapshotBroughtStartsAnew(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	c := startWithShortLogs(ctx, t)
 	c.Stop(2)
 	strip(t, c.Configs[2].DataDir, broker.IdentityFile)

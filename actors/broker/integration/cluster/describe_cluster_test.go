@@ -23,9 +23,7 @@ func describeCluster(r *brokertest.Conn, version int16, endpoint int8) *kmsg.Des
 // has no controllers to offer that are not brokers (KIP-919).
 func TestDescribeCluster(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.Rack = "r1" })
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	b, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.Rack = "r1" })
 	id := brokertest.Request[*kmsg.MetadataResponse](r, &kmsg.MetadataRequest{Version: 2}).ClusterID
 	require.NotNil(t, id)
 	for v := int16(0); v <= 2; v++ {
@@ -50,9 +48,7 @@ func TestDescribeCluster(t *testing.T) {
 // answer that it can read, and may ask again (KIP-1242). Older versions name nobody.
 func TestMisroutedConnectionIsTold(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	b, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	cluster, node := describeCluster(r, 2, 1).ClusterID, b.NodeID()
 	ask := func(version int16, clusterID *string, nodeID int32) *kmsg.ApiVersionsResponse {
 		req := kmsg.NewPtrApiVersionsRequest()

@@ -46,8 +46,7 @@ func startWithChaos(t *testing.T) (*broker.Broker, *kgo.Client, context.Context)
 	t.Cleanup(cancel)
 	b := brokertest.Start(t, brokertest.Small, func(cfg *broker.Config) { cfg.Chaos = true })
 	c := brokertest.Client(t, b, kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxProduceRequestsInflightPerBroker(1), kgo.DisableIdempotentWrite())
-	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(c), 3, 1, nil, "my.orders")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, c, 3, 1, "my.orders")
 	require.NoError(t, c.ProduceSync(ctx, &kgo.Record{Topic: "my.orders", Value: []byte("first")}).FirstErr())
 	return b, c, ctx
 }

@@ -49,10 +49,8 @@ func TestTwoLevelsLiveTogetherAndOlderProgramsAreRefused(t *testing.T) {
 			cfg.MaxLevel = 2
 		}
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
-	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(brokertest.Client(t, c.Nodes[0])), 4, 3, nil, "t")
-	require.NoError(t, err)
+	ctx := brokertest.Context(t)
+	brokertest.MustCreateTopic(ctx, t, brokertest.Client(t, c.Nodes[0]), 4, 3, "t")
 	acked := make(brokertest.Acked)
 	produce := func(value string) {
 		t.Helper()
@@ -60,9 +58,7 @@ func TestTwoLevelsLiveTogetherAndOlderProgramsAreRefused(t *testing.T) {
 		require.NoError(t, err)
 		defer cl.Close()
 		for i := range 12 {
-			r := &kgo.Record{Topic: "t", Value: fmt.Appendf(nil, "%s%d/%d", value, len(acked), i)}
-			require.NoError(t, cl.ProduceSync(ctx, r).FirstErr())
-			acked[brokertest.PositionOf(r)] = string(r.Value)
+			acked.Produce(ctx, t, cl, &kgo.Record{Topic: "t", Value: fmt.Appendf(nil, "%s%d/%d", value, len(acked), i)})
 		}
 	}
 	produce("mixed ")
@@ -103,11 +99,9 @@ func TestTwoLevelsLiveTogetherAndOlderProgramsAreRefused(t *testing.T) {
 		return true
 	})
 	produce("upgraded ")
-	_, err = kadm.NewClient(brokertest.Client(t, c.Nodes[0])).CreateTopic(ctx, 1, 3, nil, "u")
+	_, err := kadm.NewClient(brokertest.Client(t, c.Nodes[0])).CreateTopic(ctx, 1, 3, nil, "u")
 	require.NoError(t, err)
-	producer, err := brokertest.NewClient(c.Seeds(), kgo.TransactionalID("x"), kgo.DefaultProduceTopic("u"))
-	require.NoError(t, err)
-	defer producer.Close()
+	producer := c.Client(kgo.TransactionalID("x"), kgo.DefaultProduceTopic("u"))
 	require.NoError(t, producer.BeginTransaction())
 	require.NoError(t, producer.ProduceSync(ctx, kgo.StringRecord("in a transaction")).FirstErr())
 	require.NoError(t, producer.EndTransaction(ctx, kgo.TryAbort))

@@ -25,13 +25,9 @@ func TestClusterAPIsTellTheTruth(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	c := brokertest.StartCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
-	cl, err := brokertest.NewClient(c.Seeds(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	require.NoError(t, err)
-	defer cl.Close()
-	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 3, 3, nil, "t")
-	require.NoError(t, err)
+	ctx := brokertest.Context(t)
+	cl := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	brokertest.MustCreateTopic(ctx, t, cl, 3, 3, "t")
 	c.AwaitInSync(ctx, cl, "t")
 	for p := range int32(3) {
 		require.NoError(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Partition: p, Value: make([]byte, 1000)}).FirstErr())
@@ -181,8 +177,7 @@ func TestClusterAPIsOfOneNode(t *testing.T) {
 	t.Parallel()
 	b := brokertest.Start(t)
 	defer brokertest.Stop(t, b)
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	cl := brokertest.Client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	admin := kadm.NewClient(cl)
 	_, err := admin.CreateTopics(ctx, 5, 1, nil, "a", "b", "c")
@@ -312,11 +307,9 @@ func TestEverybodyMayDoEverything(t *testing.T) {
 	const topicBits, clusterBits, groupBits, notAsked = 3576, 8096, 3400, -2147483648
 	b := brokertest.Start(t)
 	defer brokertest.Stop(t, b)
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	cl := brokertest.Client(t, b)
-	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(cl), 1, 1, nil, "t")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, cl, 1, 1, "t")
 	for _, asked := range []bool{false, true} {
 		want := func(bits int32) int32 {
 			if asked {

@@ -1,7 +1,6 @@
 package cluster_test
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -26,8 +25,7 @@ func startChaosCluster(t *testing.T) *brokertest.Cluster {
 func TestSlowDiskLeadsNothing(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	c := startChaosCluster(t)
 	slow := c.Nodes[1].NodeID()
 	c.AwaitLeaders(ctx, "each node leads something", func(l []int32) bool { return slices.Contains(l, slow) && !slices.Contains(l, -1) })
@@ -42,8 +40,7 @@ func TestSlowDiskLeadsNothing(t *testing.T) {
 func TestR9CutLinkLeavesALeader(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	c := startChaosCluster(t)
 	a, b, both := c.Nodes[0].NodeID(), c.Nodes[1].NodeID(), c.Nodes[2].NodeID()
 	brokertest.InjectFault(t, c.Nodes[0], chaos.Request{Target: fmt.Sprintf("link/%d", b), Fault: chaos.Cut, For: chaos.Duration(time.Hour)})

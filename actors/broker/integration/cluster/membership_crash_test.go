@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
@@ -164,8 +163,7 @@ func filmChanges(t *testing.T, f *film, c *brokertest.Cluster) {
 	cl, err := brokertest.NewClient(c.Seeds(), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	require.NoError(t, err)
 	defer cl.Close()
-	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 4, 3, nil, "t")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, cl, 4, 3, "t")
 	work, stop := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -207,8 +205,7 @@ func relive(t *testing.T, c *brokertest.Cluster, m *moment, rng *rand.Rand) {
 	// Without the one that is gone and the victim, the metadata may have no majority.
 	all, late := rng.IntN(2) == 0, m.gone < 0 && rng.IntN(2) == 0
 	t.Logf("node %d loses its power during %+v; all others as well: %v; it starts after them: %v", m.victim, m.change, all, late)
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	var others []int
 	for i, disk := range m.disks {
 		switch {

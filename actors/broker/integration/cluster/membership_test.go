@@ -24,8 +24,7 @@ func TestChangeNeedsPresentMetadata(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	c := brokertest.StartCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	undrain := adminapi.Change{Action: adminapi.ActionUndrain, Node: "1"}
 	brokertest.ApplyChange(ctx, t, c.Nodes[0], undrain)
 	c.Stop(1)
@@ -43,26 +42,20 @@ func TestNodesAreDrainedAndRemoved(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	c := brokertest.StartCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	require.Contains(t, brokertest.RejectedChange(ctx, t, c.Nodes[0], adminapi.Change{Action: adminapi.ActionDrain, Node: "3"}), "no other live broker can take over the replica of broker 3")
 	require.Contains(t, brokertest.RejectedChange(ctx, t, c.Nodes[0], adminapi.Change{Action: adminapi.ActionRemove, Node: "3"}), "is running")
 	require.Contains(t, brokertest.RejectedChange(ctx, t, c.Nodes[0], adminapi.Change{Action: adminapi.ActionRemove, Node: "nobody"}), "there is no node nobody")
 	require.Contains(t, brokertest.RejectedChange(ctx, t, c.Nodes[0], adminapi.Change{Action: adminapi.ActionTransfer, Shard: 99, Node: "1"}), "there is no shard 99")
 
-	cl, err := brokertest.NewClient(c.Seeds(), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
-	require.NoError(t, err)
-	defer cl.Close()
-	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 6, 3, nil, "t")
-	require.NoError(t, err)
+	cl := c.Client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	brokertest.MustCreateTopic(ctx, t, cl, 6, 3, "t")
 	acked := make(brokertest.Acked)
 	sent := 0
 	produce := func() {
 		t.Helper()
 		for range 60 {
-			r := &kgo.Record{Topic: "t", Value: fmt.Appendf(nil, "v%d", sent)}
-			require.NoError(t, cl.ProduceSync(ctx, r).FirstErr())
-			acked[brokertest.PositionOf(r)] = string(r.Value)
+			acked.Produce(ctx, t, cl, &kgo.Record{Topic: "t", Value: fmt.Appendf(nil, "v%d", sent)})
 			sent++
 		}
 	}
@@ -91,8 +84,7 @@ func TestNodesAreDrainedAndRemoved(t *testing.T) {
 
 	// A drained node gets nothing, whoever looks for a place, until it is told.
 	require.Contains(t, strings.Join(brokertest.Status(ctx, t, first).Problems, "\n"), "is drained and gets no leaders or replicas until you run 'chronik cluster undrain 3'")
-	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 6, 3, nil, "after")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, cl, 6, 3, "after")
 	require.NotContains(t, hosts(ctx, t, cl, "after"), int32(3))
 	require.Contains(t, brokertest.RejectedChange(ctx, t, first, adminapi.Change{Action: adminapi.ActionDrain, Node: "4"}), "no other live broker can take")
 	brokertest.ApplyChange(ctx, t, late, adminapi.Change{Action: adminapi.ActionUndrain, Node: "3"})
@@ -128,7 +120,7 @@ func TestNodesAreDrainedAndRemoved(t *testing.T) {
 	require.Contains(t, brokertest.RejectedChange(ctx, t, first, adminapi.Change{Action: adminapi.ActionRemove, Node: "4", Force: false}), "is running")
 	brokertest.ReadAll(ctx, t, kgo.SeedBrokers(first.Addrs().Kafka, late.Addrs().Kafka), acked)
 
-	_, err = broker.Start(ctx, c.Configs[i3])
+	_, err := broker.Start(ctx, c.Configs[i3])
 	require.ErrorIs(t, err, broker.ErrRemoved, "a removed node does not come back")
 }
 
@@ -173,16 +165,12 @@ func TestShardsMadeForATopicGoWithIt(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) { cfg.RetireShardAfter = 3 * time.Second })
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
-	cl, err := brokertest.NewClient(c.Seeds())
-	require.NoError(t, err)
-	defer cl.Close()
+	ctx := brokertest.Context(t)
+	cl := c.Client()
 	const usual = 7 // the metadata, and for each node one with data and one of coordinators
 	shards := func() []adminapi.Shard { return brokertest.Status(ctx, t, c.Nodes[0]).Shards }
 	brokertest.Eventually(t, func() bool { return len(shards()) == usual })
-	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 6, 1, nil, "t")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, cl, 6, 1, "t")
 	require.NoError(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr())
 	brokertest.Eventually(t, func() bool { return len(shards()) == usual+3 })
 	made := shards()[usual:]
@@ -203,7 +191,6 @@ func TestShardsMadeForATopicGoWithIt(t *testing.T) {
 	})
 
 	// The same replicas can be asked for again.
-	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 1, 1, nil, "next")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, cl, 1, 1, "next")
 	require.NoError(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "next", Value: []byte("x")}).FirstErr())
 }

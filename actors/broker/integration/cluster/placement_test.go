@@ -65,12 +65,9 @@ func TestReplicasAreWhereTheyAreAskedFor(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) { cfg.MoveBytesPerSecond = 200 << 10 })
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
-	cl, err := brokertest.NewClient(c.Seeds(), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	ctx := brokertest.Context(t)
+	cl := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
-	require.NoError(t, err)
-	defer cl.Close()
 	require.ErrorIs(t, createAt(ctx, t, cl, "t", [][]int32{{1}, {9}}), kerr.InvalidReplicaAssignment)
 	asked := [][]int32{{2}, {3}, {1}, {3}}
 	require.NoError(t, createAt(ctx, t, cl, "t", asked))
@@ -82,9 +79,7 @@ func TestReplicasAreWhereTheyAreAskedFor(t *testing.T) {
 
 	acked := make(brokertest.Acked)
 	for i := range 4 * 8 {
-		r := &kgo.Record{Topic: "t", Partition: int32(i % 4), Value: fmt.Appendf(nil, "%d-%0100000d", i, i)}
-		require.NoError(t, cl.ProduceSync(ctx, r).FirstErr())
-		acked[brokertest.PositionOf(r)] = string(r.Value)
+		acked.Produce(ctx, t, cl, &kgo.Record{Topic: "t", Partition: int32(i % 4), Value: fmt.Appendf(nil, "%d-%0100000d", i, i)})
 	}
 	require.NoError(t, reassignTo(ctx, t, cl, "t", 1, []int32{1}))
 	require.EventuallyWithT(t, func(t *assert.CollectT) { // 800 KB take 4 s
@@ -109,11 +104,8 @@ func TestValidatedTopicsMakeNoShards(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	c := brokertest.StartCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
-	cl, err := brokertest.NewClient(c.Seeds())
-	require.NoError(t, err)
-	defer cl.Close()
+	ctx := brokertest.Context(t)
+	cl := c.Client()
 	a := kadm.NewClient(cl)
 	validated, err := a.ValidateCreateTopics(ctx, 2, 1, nil, "t")
 	require.NoError(t, err)

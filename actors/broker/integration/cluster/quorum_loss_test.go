@@ -3,7 +3,6 @@
 package cluster_test
 
 import (
-	"context"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -14,12 +13,10 @@ import (
 
 	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
 	"chronik/actors/broker/brokertest"
-	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -28,8 +25,7 @@ import (
 // from what the node says, by a shell; the recovery is the one that the command runs.
 func TestLostMajorityNamesTheWayOut(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	c := brokertest.NewCluster(t, brokertest.Config(t, brokertest.Small), brokertest.Config(t, brokertest.Small))
 	c.Configs[0].DataDir = filepath.Join(c.Configs[0].DataDir, "it's here")
 	c.Configs[0].GossipAddr = brokertest.FreeAddr(t)
@@ -38,8 +34,7 @@ func TestLostMajorityNamesTheWayOut(t *testing.T) {
 	c.Configs[1].FS, c.Configs[1].ShutdownTimeout, c.Configs[1].Logger = disk, 100*time.Millisecond, zerolog.Nop()
 	c.Start(0)
 	cl := brokertest.Client(t, c.Nodes[0])
-	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(cl), 1, -1, nil, "t")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, cl, 1, -1, "t")
 	c.Start(1)
 	brokertest.Eventually(t, func() bool {
 		for _, s := range brokertest.Status(ctx, t, c.Nodes[0]).Shards {

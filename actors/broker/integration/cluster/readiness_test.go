@@ -11,12 +11,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
 	"chronik/actors/broker/brokertest"
-	"chronik/internal/tier"
 	"chronik/protocol/adminapi"
 )
 
@@ -29,8 +27,7 @@ func startWithSlowSnapshots(ctx context.Context, t *testing.T) *brokertest.Clust
 		cfg.Name, names = names[0], names[1:]
 		cfg.RetainLogBytes, cfg.SnapshotBytesPerSecond, cfg.CheckpointInterval = 32<<10, 256<<10, 200*time.Millisecond
 	})
-	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(brokertest.Client(t, c.Nodes[0])), 1, 3, nil, "t")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, brokertest.Client(t, c.Nodes[0]), 1, 3, "t")
 	return c
 }
 
@@ -72,8 +69,7 @@ func TestReadyWaitsForTheCatchUp(t *testing.T) {
 	for _, newDisk := range []bool{false, true} {
 		t.Run(map[bool]string{false: "behind", true: "new disk"}[newDisk], func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-			defer cancel()
+			ctx := brokertest.Context(t)
 			c := startWithSlowSnapshots(ctx, t)
 			for _, b := range c.Nodes {
 				brokertest.AwaitReady(t, b)
@@ -107,8 +103,7 @@ func TestReadyWaitsForTheCatchUp(t *testing.T) {
 // the metadata shard, joins; then all four restart at the same time.
 func TestFourthNodeAndWholeClusterBecomeReady(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	c := startWithSlowSnapshots(ctx, t)
 	cfg := c.JoinConfig()
 	cfg.Name = "d"

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"chronik/actors/broker"
 	"chronik/actors/broker/brokertest"
@@ -45,8 +44,7 @@ func fixedGossip(t *testing.T) func(*broker.Config) {
 func startWithRecords(ctx context.Context, t *testing.T) (*brokertest.Cluster, brokertest.Acked) {
 	t.Helper()
 	c := brokertest.StartCluster(t, 3, fixedGossip(t))
-	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(brokertest.Client(t, c.Nodes[0])), 3, 3, nil, "t")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, brokertest.Client(t, c.Nodes[0]), 3, 3, "t")
 	brokertest.AwaitHealthy(ctx, t, c.Nodes[0], 3)
 	return c, brokertest.ProduceRecords(ctx, t, c.Seeds(), 100)
 }
@@ -59,10 +57,8 @@ func TestNodeWithoutItsLogHasNoVote(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	c := brokertest.StartCluster(t, 3, fixedGossip(t))
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
-	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(brokertest.Client(t, c.Nodes[0])), 3, 3, nil, "t")
-	require.NoError(t, err)
+	ctx := brokertest.Context(t)
+	brokertest.MustCreateTopic(ctx, t, brokertest.Client(t, c.Nodes[0]), 3, 3, "t")
 	brokertest.AwaitHealthy(ctx, t, c.Nodes[0], 3)
 	c.Stop(2)
 	acked := brokertest.ProduceRecords(ctx, t, c.Seeds(), 100)
@@ -113,10 +109,8 @@ func TestOlderDataDirectoryIsFoundOut(t *testing.T) {
 			t.Parallel()
 			running := name != "copied while stopped"
 			c := brokertest.StartCluster(t, 3, fixedGossip(t))
-			ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-			defer cancel()
-			_, err := brokertest.CreateTopic(ctx, kadm.NewClient(brokertest.Client(t, c.Nodes[0])), 3, 3, nil, "t")
-			require.NoError(t, err)
+			ctx := brokertest.Context(t)
+			brokertest.MustCreateTopic(ctx, t, brokertest.Client(t, c.Nodes[0]), 3, 3, "t")
 			brokertest.AwaitHealthy(ctx, t, c.Nodes[0], 3)
 			dir, backup := c.Configs[2].DataDir, filepath.Join(t.TempDir(), "backup")
 			if !running {
@@ -165,10 +159,8 @@ func TestNodeWithANewDiskTakesItsPlace(t *testing.T) {
 		}
 	})
 	c.Configs[1].Name = ""
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
-	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(brokertest.Client(t, c.Nodes[0])), 3, 3, nil, "t")
-	require.NoError(t, err)
+	ctx := brokertest.Context(t)
+	brokertest.MustCreateTopic(ctx, t, brokertest.Client(t, c.Nodes[0]), 3, 3, "t")
 	brokertest.AwaitHealthy(ctx, t, c.Nodes[0], 3)
 	acked := brokertest.ProduceRecords(ctx, t, c.Seeds(), 100)
 	c.Stop(1) // it forgets its name
@@ -217,10 +209,8 @@ func TestSoundNodesAreNotSuspected(t *testing.T) {
 		fixedGossip(t)(cfg)
 		said = append(said, brokertest.CaptureLog(cfg))
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
-	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(brokertest.Client(t, c.Nodes[0])), 3, 3, nil, "t")
-	require.NoError(t, err)
+	ctx := brokertest.Context(t)
+	brokertest.MustCreateTopic(ctx, t, brokertest.Client(t, c.Nodes[0]), 3, 3, "t")
 	for last := range 3 {
 		c.StopAll()
 		c.Start((last+1)%3, (last+2)%3)
@@ -239,8 +229,7 @@ func TestSoundNodesAreNotSuspected(t *testing.T) {
 func TestMostNodesWithoutTheirLogsNeedADecision(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	c, acked := startWithRecords(ctx, t)
 	c.StopAll()
 	said := brokertest.CaptureLog(&c.Configs[1])
@@ -274,8 +263,7 @@ func TestMostNodesWithoutTheirLogsNeedADecision(t *testing.T) {
 func TestNodeWithADamagedLogStartsAnew(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	c, acked := startWithRecords(ctx, t)
 	c.Stop(2)
 	dir := filepath.Join(c.Configs[2].DataDir, "wal")

@@ -3,7 +3,6 @@
 package cluster_test
 
 import (
-	"context"
 	"net/http"
 	"strings"
 	"testing"
@@ -11,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"chronik/actors/broker/brokertest"
-	"chronik/internal/tier"
 	"chronik/protocol/adminapi"
 )
 
@@ -19,8 +17,7 @@ import (
 // only replica of a partition. Once it can, writes continue without it.
 func TestCanStopFollowsTheCluster(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	c := startWithSlowSnapshots(ctx, t)
 	ask := func(query string) (check adminapi.StopCheck) {
 		brokertest.JSON(ctx, t, c.Nodes[0], http.MethodGet, "/api/v1/cluster/can-stop?"+query, nil, &check)

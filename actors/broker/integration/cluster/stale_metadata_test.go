@@ -3,7 +3,6 @@
 package cluster_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -18,7 +17,6 @@ import (
 	"chronik/actors/broker"
 	"chronik/actors/broker/brokertest"
 	"chronik/actors/chaos"
-	"chronik/internal/tier"
 	"chronik/protocol/adminapi"
 )
 
@@ -29,8 +27,7 @@ import (
 func TestNoRefusalIsOld(t *testing.T) {
 	t.Parallel()
 	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) { cfg.Chaos = true })
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	status, body := brokertest.HTTP(t, c.Nodes[0], http.MethodGet, "/api/v1/cluster", nil)
 	require.Equal(t, http.StatusOK, status, body)
 	var cluster adminapi.Cluster

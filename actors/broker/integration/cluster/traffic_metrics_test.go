@@ -27,11 +27,9 @@ func TestLoadByTopicAndGroup(t *testing.T) {
 	defer func() { require.NoError(t, b.Close(context.Background())) }()
 	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	cl, err := brokertest.NewClient(kgo.SeedBrokers(b.Addrs().Kafka), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	require.NoError(t, err)
-	defer cl.Close()
+	cl := brokertest.Client(t, b, kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	adm := kadm.NewClient(cl)
-	_, err = adm.CreateTopic(ctx, 1, 1, nil, "orders")
+	_, err := adm.CreateTopic(ctx, 1, 1, nil, "orders")
 	require.NoError(t, err)
 	for range 10 { // a batch each
 		require.NoError(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("hello"), Timestamp: time.Now().Add(-time.Hour)}).FirstErr())

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
@@ -22,8 +21,7 @@ import (
 func TestOneOfTwoNodesGoesOnAlone(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	c := brokertest.NewCluster(t, brokertest.Config(t, brokertest.Small), brokertest.Config(t, brokertest.Small))
 	c.Configs[0].GossipAddr = brokertest.FreeAddr(t)
 	c.Configs[1].Join = []string{c.Configs[0].GossipAddr}
@@ -33,15 +31,12 @@ func TestOneOfTwoNodesGoesOnAlone(t *testing.T) {
 		cl := brokertest.Client(t, c.Nodes[i], kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 		defer cl.Close()
 		for range 20 {
-			r := &kgo.Record{Topic: "t", Value: fmt.Appendf(nil, "v%d", len(acked))}
-			require.NoError(t, cl.ProduceSync(ctx, r).FirstErr())
-			acked[brokertest.PositionOf(r)] = string(r.Value)
+			acked.Produce(ctx, t, cl, &kgo.Record{Topic: "t", Value: fmt.Appendf(nil, "v%d", len(acked))})
 		}
 	}
 	bothVote := func() { t.Helper(); bothVote(ctx, t, c.Nodes[0]) }
 	c.Start(0)
-	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(brokertest.Client(t, c.Nodes[0])), 3, -1, nil, "t")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, brokertest.Client(t, c.Nodes[0]), 3, -1, "t")
 	produce(0)
 	c.Start(1)
 	bothVote()
@@ -79,8 +74,7 @@ func bothVote(ctx context.Context, t *testing.T, b *broker.Broker) {
 func TestReturningNodeIsSentWhatItMissed(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	c := brokertest.NewCluster(t, brokertest.Config(t, brokertest.Small), brokertest.Config(t, brokertest.Small))
 	for i := range c.Configs {
 		c.Configs[i].RetainLogBytes, c.Configs[i].CheckpointInterval = 64<<10, 100*time.Millisecond
@@ -88,8 +82,7 @@ func TestReturningNodeIsSentWhatItMissed(t *testing.T) {
 	c.Configs[0].GossipAddr = brokertest.FreeAddr(t)
 	c.Configs[1].Join = []string{c.Configs[0].GossipAddr}
 	c.Start(0)
-	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(brokertest.Client(t, c.Nodes[0])), 3, -1, nil, "t")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, brokertest.Client(t, c.Nodes[0]), 3, -1, "t")
 	c.Start(1)
 	bothVote(ctx, t, c.Nodes[0])
 	acked := make(brokertest.Acked)
@@ -98,9 +91,7 @@ func TestReturningNodeIsSentWhatItMissed(t *testing.T) {
 		cl := brokertest.Client(t, c.Nodes[0], kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		defer cl.Close()
 		for range count {
-			r := &kgo.Record{Topic: "t", Value: fmt.Appendf(make([]byte, size), "v%d", len(acked))}
-			require.NoError(t, cl.ProduceSync(ctx, r).FirstErr())
-			acked[brokertest.PositionOf(r)] = string(r.Value)
+			acked.Produce(ctx, t, cl, &kgo.Record{Topic: "t", Value: fmt.Appendf(make([]byte, size), "v%d", len(acked))})
 		}
 	}
 	const all = 24 << 20

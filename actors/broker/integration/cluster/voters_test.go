@@ -1,7 +1,6 @@
 package cluster_test
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"net/http"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
@@ -43,8 +41,7 @@ func TestAwayVoterOfTheMetadataIsReplaced(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) { cfg.ReplaceVoterAfter = time.Second })
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	cfg := brokertest.Config(t, brokertest.Small)
 	cfg.Join, cfg.ReplaceVoterAfter = []string{c.Nodes[0].Addrs().Gossip, c.Nodes[1].Addrs().Gossip}, time.Second
 	late := brokertest.StartConfig(t, cfg)
@@ -96,8 +93,7 @@ func TestAwayVoterOfTheMetadataIsReplaced(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, dirs, 1, "the old replica's data are removed")
 	cl := brokertest.Client(t, c.Nodes[gone])
-	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 3, 3, nil, "t")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, cl, 3, 3, "t")
 	for i := range 10 {
 		require.NoError(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: fmt.Append(nil, i)}).FirstErr())
 	}
@@ -109,8 +105,7 @@ func TestRunningNodeLearnsThatItsVoterIsReplaced(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	c := brokertest.StartCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	follower := -1
 	for i, b := range c.Nodes {
 		if b.NodeID() != brokertest.Status(ctx, t, b).Controller {
@@ -131,8 +126,7 @@ func TestRunningNodeLearnsThatItsVoterIsReplaced(t *testing.T) {
 		return len(roles) == 3 && roles[id] == "voter"
 	})
 	cl := brokertest.Client(t, c.Nodes[follower])
-	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(cl), 3, 3, nil, "t")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, cl, 3, 3, "t")
 }
 
 // Goal: so does a node without a vote that has missed its removal, though it never misses a leader.
@@ -141,8 +135,7 @@ func TestNodeWithoutAVoteLearnsThatItIsReplaced(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	c := brokertest.StartCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	cfg := c.JoinConfig()
 	cfg.Chaos = true
 	late := brokertest.StartConfig(t, cfg)
@@ -169,8 +162,7 @@ func TestR20StrayReplicasAreRemoved(t *testing.T) {
 	cfg := brokertest.Config(t, brokertest.Small)
 	b := brokertest.StartConfig(t, cfg)
 	cl := brokertest.Client(t, b)
-	_, err := brokertest.CreateTopic(t.Context(), kadm.NewClient(cl), 1, 1, nil, "t")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(t.Context(), t, cl, 1, 1, "t")
 	r := &kgo.Record{Topic: "t", Value: []byte("v")}
 	require.NoError(t, cl.ProduceSync(t.Context(), r).FirstErr())
 	brokertest.Stop(t, b)
@@ -199,8 +191,7 @@ func TestNodeServesBesideALostShard(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	c := brokertest.StartCluster(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	cfg := c.JoinConfig()
 	late := brokertest.StartConfig(t, cfg)
 	cl := brokertest.Client(t, c.Nodes[0])

@@ -126,9 +126,7 @@ func unexpected(v reflect.Value, at string) string {
 func TestEveryRequestIsAnswered(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.GroupRebalanceDelay = -1 })
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.GroupRebalanceDelay = -1 })
 	findCoordinators(t, r)
 	kinds := map[string]filler{
 		"empty":    {},

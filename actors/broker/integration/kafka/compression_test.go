@@ -19,9 +19,7 @@ import (
 // message.timestamp.type, fetched back as they are stored.
 func TestTopicDecidesCodecAndTimestamps(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	sent := time.Now().Add(-time.Minute).UnixMilli()
 	values := []string{strings.Repeat("a", 500), strings.Repeat("b", 500)}
 	codecs := []batch.Codec{batch.None, batch.Gzip, batch.Snappy, batch.LZ4, batch.Zstd}
@@ -80,9 +78,7 @@ func TestTopicDecidesCodecAndTimestamps(t *testing.T) {
 func TestLargeCompressedBatchIsFoundByTime(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopic("t", nil)
 	sent := time.Now().UnixMilli()
 	builder := batch.NewBuilder(batch.Options{Codec: batch.Gzip})

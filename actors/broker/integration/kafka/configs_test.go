@@ -12,15 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/broker/brokertest"
-	"chronik/internal/tier"
 )
 
 // What was altered is read back, takes effect, and survives a restart; what is
 // refused changes nothing.
 func TestAlterConfigs(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	dir := t.TempDir()
 	b := brokertest.Start(t, brokertest.InDir(dir))
 	c := brokertest.Client(t, b, kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -98,8 +96,7 @@ func TestAlterConfigs(t *testing.T) {
 // what holds for a broker is found under Kafka's names.
 func TestConfigureBroker(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	dir := t.TempDir()
 	b := brokertest.Start(t, brokertest.InDir(dir))
 	a := kadm.NewClient(brokertest.Client(t, b))
@@ -149,16 +146,14 @@ func TestConfigureBroker(t *testing.T) {
 // on behind them; impossible requests change nothing.
 func TestDeleteRecords(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	dir := t.TempDir()
 	b := brokertest.Start(t, brokertest.InDir(dir))
 	c := brokertest.Client(t, b, kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	a := kadm.NewClient(c)
-	_, err := brokertest.CreateTopic(ctx, a, 2, 1, nil, "orders")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, c, 2, 1, "orders")
 	compact := "compact"
-	_, err = brokertest.CreateTopic(ctx, a, 1, 1, map[string]*string{"cleanup.policy": &compact}, "compacted")
+	_, err := brokertest.CreateTopic(ctx, a, 1, 1, map[string]*string{"cleanup.policy": &compact}, "compacted")
 	require.NoError(t, err)
 	for i := range 20 {
 		require.NoError(t, c.ProduceSync(ctx, &kgo.Record{Partition: int32(i % 2), Value: []byte{byte(i)}}).FirstErr())

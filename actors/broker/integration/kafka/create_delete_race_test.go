@@ -3,7 +3,6 @@
 package kafka_test
 
 import (
-	"context"
 	"testing"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 
 	"chronik/actors/broker/brokertest"
 	"chronik/actors/chaos"
-	"chronik/internal/tier"
 )
 
 // Goal: who creates a topic that somebody else deletes at once is answered, and not
@@ -24,8 +22,7 @@ func TestCreatedAndDeletedAtOnce(t *testing.T) {
 	cfg.Chaos = true
 	b := brokertest.StartConfig(t, cfg)
 	defer brokertest.Stop(t, b)
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	first, second := kadm.NewClient(brokertest.Client(t, b)), kadm.NewClient(brokertest.Client(t, b))
 	first.SetTimeoutMillis(60_000)
 	fault := brokertest.InjectFault(t, b, chaos.Request{Target: "replicas", Fault: chaos.Stall, For: chaos.Duration(time.Minute)})

@@ -20,9 +20,7 @@ func encoded(resp kmsg.Response) int { return len(protocol.AppendResponseFrame(n
 // and for the same one a thousand times.
 func TestAThingIsDescribedOnce(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopics(brokertest.NewTopic("t", 20, nil))
 	name := "t"
 	topicID := describeTopic(r, "t").TopicID
@@ -99,9 +97,7 @@ func TestAThingIsDescribedOnce(t *testing.T) {
 // Goal: what a request names twice is not changed, as in Kafka: nobody knows what was meant.
 func TestWhatIsNamedTwiceIsNotChanged(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	created := brokertest.Request[*kmsg.CreateTopicsResponse](r, brokertest.CreateTopicsRequest(5, brokertest.NewTopic("twice", 1, nil), brokertest.NewTopic("twice", 2, nil), brokertest.NewTopic("t", 1, nil), brokertest.NewTopic("__cluster_metadata", 1, nil)))
 	require.Len(t, created.Topics, 3)
 	require.Equal(t, kerr.InvalidRequest.Code, created.Topics[0].ErrorCode)

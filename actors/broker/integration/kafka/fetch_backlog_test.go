@@ -17,9 +17,7 @@ import (
 // reach, and one at the end of the log still does.
 func TestBacklogDoesNotWaitForMinBytes(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopics(brokertest.NewTopic("t", 2, nil))
 	one := brokertest.Batch("x")
 	size := int32(len(one))

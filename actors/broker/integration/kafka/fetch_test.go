@@ -55,9 +55,7 @@ func answered(t *testing.T, resp *kmsg.FetchResponse) map[int32]int {
 // end, with a fetch for everything that can happen to it.
 func TestFetchSession(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopics(brokertest.NewTopic("t", 3, nil))
 	fetch := func(id, epoch int32, offsets map[int32]int64, forgotten ...int32) *kmsg.FetchResponse {
 		req := fetchAll(offsets)
@@ -185,9 +183,7 @@ func TestFetchWaitsForMinBytes(t *testing.T) {
 // partition, unless its first batch alone is larger (KIP-74).
 func TestFetchKeepsMaxBytes(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopics(brokertest.NewTopic("t", 3, nil))
 	one := brokertest.Batch("x")
 	size := len(one)
@@ -225,9 +221,7 @@ func TestFetchKeepsMaxBytes(t *testing.T) {
 // partitions for a short one. Method: a session whose second partition has a long batch.
 func TestFetchBeginsWithWhatDidNotFit(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopics(brokertest.NewTopic("t", 3, nil))
 	short, long := brokertest.Batch("x"), brokertest.Batch(strings.Repeat("x", 1000))
 	for partition, batch := range [][]byte{short, long, short} {
@@ -251,9 +245,7 @@ func TestFetchBeginsWithWhatDidNotFit(t *testing.T) {
 func TestLongBatchIsNotPassedOverForEver(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopics(brokertest.NewTopic("t", 5, nil))
 	short, long := brokertest.Batch("x"), brokertest.Batch(strings.Repeat("x", 1000))
 	for partition, batch := range [][]byte{short, long, short, long, short} {
@@ -286,9 +278,7 @@ func TestUnreadResponsesAreBounded(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	const memory, batches, consumers = 256 << 20, 24, 16
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(c *broker.Config) { c.MemoryBytes = memory })
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	b, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)), func(c *broker.Config) { c.MemoryBytes = memory })
 	r.CreateTopic("t", nil)
 	long := brokertest.Batch(strings.Repeat("x", 1<<20-100))
 	for range batches {

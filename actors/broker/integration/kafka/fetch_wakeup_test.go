@@ -80,8 +80,7 @@ func TestOneRecordWakesAWaitingClient(t *testing.T) {
 		t.Run(fmt.Sprint(partitions), func(t *testing.T) {
 			b := brokertest.Start(t)
 			defer brokertest.Stop(t, b)
-			ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-			defer cancel()
+			ctx := brokertest.Context(t)
 			w := newWaiter(ctx, t, b, partitions)
 			for range 3 * partitions {
 				w.roundTrip(ctx, t)

@@ -82,14 +82,11 @@ func (c *racks) fetch(ctx context.Context, node int, rack string, offset int64, 
 func TestConsumerReadsFromTheFollowerInItsRack(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	c := startRacks(ctx, t, "")
 	c.produce(ctx, 50)
-	consumer, err := brokertest.NewClient(c.Seeds(), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+	consumer := c.Client(kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.Rack(c.Configs[c.other].Rack), kgo.MetadataMinAge(50*time.Millisecond), kgo.RecheckPreferredReplicaInterval(500*time.Millisecond))
-	require.NoError(t, err)
-	defer consumer.Close()
 	next := int64(0)
 	read := func(until int64) {
 		t.Helper()
@@ -129,8 +126,7 @@ func TestConsumerReadsFromTheFollowerInItsRack(t *testing.T) {
 func TestFollowersAnswerTheirRackOnly(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	c := startRacks(ctx, t, "")
 	c.produce(ctx, 10)
 	rack := c.Configs[c.other].Rack
@@ -180,8 +176,7 @@ func TestFollowersAnswerTheirRackOnly(t *testing.T) {
 func TestFollowersDoNotServeWithTheLeaderSelector(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	c := startRacks(ctx, t, broker.SelectLeader)
 	c.produce(ctx, 1)
 	rack := c.Configs[c.other].Rack

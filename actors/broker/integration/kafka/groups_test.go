@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker/brokertest"
-	"chronik/internal/tier"
 )
 
 // A group reads everything once, commits, and resumes where it committed after
@@ -22,8 +21,7 @@ func TestGroupResumesAfterRestart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	b := brokertest.Start(t, brokertest.InDir(dir))
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	produce := func(c *kgo.Client, from, to int) {
 		for i := from; i < to; i++ {
 			c.Produce(ctx, &kgo.Record{Topic: "jobs", Value: fmt.Appendf(nil, "%d", i)}, nil)
@@ -40,8 +38,7 @@ func TestGroupResumesAfterRestart(t *testing.T) {
 		return got
 	}
 	c := brokertest.Client(t, b)
-	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(c), 4, 1, nil, "jobs")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, c, 4, 1, "jobs")
 	produce(c, 0, 500)
 	g := brokertest.Client(t, b, kgo.ConsumerGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit())
 	require.Len(t, consume(g, 500), 500)
@@ -67,8 +64,7 @@ func TestOffsetsAreDeleted(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	b := brokertest.Start(t, brokertest.InDir(dir))
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	c := brokertest.Client(t, b)
 	a := kadm.NewClient(c)
 	_, err := a.CreateTopics(ctx, 1, 1, nil, "old", "new")

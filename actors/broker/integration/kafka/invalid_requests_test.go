@@ -21,9 +21,7 @@ import (
 // batch beside it in the same request is written, and the connection goes on.
 func TestBadBatchIsRefusedAlone(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopics(brokertest.NewTopic("t", 2, map[string]string{"max.message.bytes": "1000"}))
 	changed := func(change func(batch.Batch), fixCRC bool) []byte {
 		x := batch.Batch(brokertest.Batch("one", "two"))
@@ -85,9 +83,7 @@ func TestBadBatchIsRefusedAlone(t *testing.T) {
 // are served.
 func TestUnknownPlacesAndOffsets(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopic("t", nil)
 	require.Zero(t, r.Produce("t", 0, brokertest.Batch("a", "b", "c")).ErrorCode)
 	for _, c := range []struct {
@@ -130,9 +126,7 @@ func TestUnknownPlacesAndOffsets(t *testing.T) {
 // request are created.
 func TestBadTopicIsRefusedAlone(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	cases := []struct {
 		topic kmsg.CreateTopicsRequestTopic
 		want  *kerr.Error
@@ -191,9 +185,7 @@ func TestBadTopicIsRefusedAlone(t *testing.T) {
 func TestBatchThatGrowsTooLongIsRefused(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopic("good", nil)
 	r.CreateTopic("none", map[string]string{"max.message.bytes": "0"})
 	r.CreateTopic("plain", map[string]string{"compression.type": "uncompressed"})

@@ -35,8 +35,7 @@ func TestLeaderEpochsOfDeletedTopicsAreFenced(t *testing.T) {
 		}
 		c := brokertest.Client(t, b)
 		adm := kadm.NewClient(c)
-		_, err := brokertest.CreateTopic(ctx, adm, 1, 1, nil, "orders")
-		require.NoError(t, err)
+		brokertest.MustCreateTopic(ctx, t, c, 1, 1, "orders")
 		require.NoError(t, c.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("v")}).FirstErr())
 		topics, err := adm.ListTopics(ctx, "orders")
 		require.NoError(t, err)

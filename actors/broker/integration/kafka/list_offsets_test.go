@@ -42,9 +42,7 @@ func listOffset(r *brokertest.Conn, version int16, topic string, timestamp int64
 // on a log whose start was moved and whose largest timestamp is not the last.
 func TestListOffsetsOfEveryKind(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopic("t", nil)
 	r.CreateTopic("empty", nil)
 	now := time.Now().UnixMilli()

@@ -136,9 +136,7 @@ func TestRandomBytes(t *testing.T) {
 // the served versions, and the connection goes on (KIP-511).
 func TestApiVersionsTooNewIsAnsweredInVersionZero(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CorrelationID = 1
 	r.Write(request(int16(kmsg.ApiVersions), 99, true, []byte{2, 'x', 2, 'y', 0}))
 	resp := kmsg.NewPtrApiVersionsResponse()

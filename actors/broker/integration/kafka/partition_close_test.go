@@ -1,7 +1,6 @@
 package kafka_test
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"regexp"
@@ -12,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"chronik/actors/broker/brokertest"
-	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
 
@@ -26,8 +24,7 @@ func TestPartitionsAreClosedOnce(t *testing.T) {
 	cfg.FS, cfg.DataDir = vfs.NewMem(1), "/data"
 	b := brokertest.StartConfig(t, cfg)
 	defer brokertest.Stop(t, b)
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	committed := func() int {
 		_, body := brokertest.HTTP(t, b, http.MethodGet, "/metrics", nil)
 		n, err := strconv.ParseFloat(operations.FindStringSubmatch(body)[1], 64)

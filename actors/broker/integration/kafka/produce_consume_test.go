@@ -6,11 +6,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker/brokertest"
-	"chronik/internal/tier"
 )
 
 // What a client produces is read back at its offset, also after a restart.
@@ -18,11 +16,9 @@ func TestProduceConsumeRestart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	b := brokertest.Start(t, brokertest.InDir(dir))
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	c := brokertest.Client(t, b)
-	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(c), 3, 1, nil, "orders")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, c, 3, 1, "orders")
 	want := make(map[string]bool)
 	for i := range 1000 {
 		v := fmt.Sprintf("value-%d", i)

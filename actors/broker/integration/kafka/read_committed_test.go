@@ -37,12 +37,9 @@ func transact(ctx context.Context, producer *kgo.Client, value string, commit bo
 func TestFollowersServeCommittedRecords(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	c := startRacks(ctx, t, "")
-	producer, err := brokertest.NewClient(c.Seeds(), kgo.TransactionalID("x"), kgo.DefaultProduceTopic("t"), kgo.TransactionTimeout(tier.Timeout))
-	require.NoError(t, err)
-	defer producer.Close()
+	producer := c.Client(kgo.TransactionalID("x"), kgo.DefaultProduceTopic("t"), kgo.TransactionTimeout(tier.Timeout))
 	require.NoError(t, transact(ctx, producer, "aborted", false))
 	require.NoError(t, transact(ctx, producer, "committed", true))
 	require.NoError(t, producer.BeginTransaction())
@@ -68,8 +65,7 @@ func TestFollowersServeCommittedRecords(t *testing.T) {
 func TestCompactionForgetsAbortedTransactions(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	mem := vfs.NewMem(1)
 	change := func(cfg *broker.Config) {
 		cfg.CleanerInterval, cfg.CheckpointInterval, cfg.RetentionInterval = 50*time.Millisecond, 50*time.Millisecond, 50*time.Millisecond
@@ -125,8 +121,7 @@ func TestCompactionForgetsAbortedTransactions(t *testing.T) {
 func TestTransactionsComeWithTheUpgradeUnderLoad(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	mem := vfs.NewMem(1)
 	brokertest.Stop(t, brokertest.Start(t, brokertest.OnFS(mem), func(cfg *broker.Config) { cfg.MaxLevel = 1 }))
 	b := brokertest.Start(t, brokertest.OnFS(mem))

@@ -35,13 +35,11 @@ func TestExactlyAsManyRecordsAsProduced(t *testing.T) {
 	}
 	for _, n := range counts {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-			defer cancel()
+			ctx := brokertest.Context(t)
 			b := brokertest.Start(t)
 			defer brokertest.Stop(t, b)
 			admin := brokertest.Client(t, b)
-			_, err := brokertest.CreateTopic(ctx, kadm.NewClient(admin), countPartitions, 1, nil, countTopic)
-			require.NoError(t, err)
+			brokertest.MustCreateTopic(ctx, t, admin, countPartitions, 1, countTopic)
 			sent := produceCounted(ctx, t, b, n)
 			consumeCounted(ctx, t, b, sent)
 		})

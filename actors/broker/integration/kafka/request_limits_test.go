@@ -25,9 +25,7 @@ func leastMemory(c *broker.Config) { c.MemoryBytes, c.OffsetsPartitions = broker
 func TestNobodyWaitsForOthersClients(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), leastMemory)
-	defer brokertest.Stop(t, b)
-	good := brokertest.Dial(t, b)
+	b, good := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)), leastMemory)
 	const wide = 3000
 	good.CreateTopics(brokertest.NewTopic("wide", wide, nil), brokertest.NewTopic("t", 1, nil))
 	beat := kmsg.NewPtrHeartbeatRequest()
@@ -74,9 +72,7 @@ func TestNobodyWaitsForOthersClients(t *testing.T) {
 // that its topic allows; the connection goes on.
 func TestTooLongRequestIsAnswered(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), leastMemory)
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)), leastMemory)
 	r.CreateTopic("films", map[string]string{"max.message.bytes": "60000000"})
 	got := r.Produce("films", 0, make([]byte, 40_000_000))
 	require.Equal(t, kerr.MessageTooLarge.Code, got.ErrorCode)

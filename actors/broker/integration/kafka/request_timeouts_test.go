@@ -68,9 +68,7 @@ func TestEveryRequestIsAnsweredWhileActorsHang(t *testing.T) {
 	for _, targets := range [][]string{{"partition", "coordinator"}, {"commit", "transactions"}, {"*"}} { // the last are all that there is one of
 		t.Run(strings.Join(targets, " and "), func(t *testing.T) {
 			t.Parallel()
-			b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.Chaos, cfg.GroupRebalanceDelay = true, -1 })
-			defer brokertest.Stop(t, b)
-			r := brokertest.Dial(t, b)
+			b, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.Chaos, cfg.GroupRebalanceDelay = true, -1 })
 			r.CreateTopics(brokertest.NewTopic("t", 1, nil), brokertest.NewTopic("gone", 1, nil))
 			findCoordinators(t, r)
 			for _, target := range targets {

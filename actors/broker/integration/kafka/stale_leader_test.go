@@ -16,7 +16,6 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/broker/brokertest"
-	"chronik/internal/tier"
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
@@ -27,8 +26,7 @@ import (
 // another node leads and has more records, of which the first is asked.
 func TestR7ReplacedLeaderDeniesNoOffset(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	var disks []*vfs.Fault
 	c := withTopic(ctx, t, brokertest.StartCluster(t, 3, func(cfg *broker.Config) {
 		disks = append(disks, vfs.NewFault(vfs.OS()))

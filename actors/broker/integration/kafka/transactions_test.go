@@ -1,7 +1,6 @@
 package kafka_test
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -25,8 +24,7 @@ import (
 // aborted one, in the order of the log, also after a restart.
 func TestCommittedTransactionsAreRead(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	mem := vfs.NewMem(1)
 	b := brokertest.Start(t, brokertest.OnFS(mem))
 	admin := brokertest.Client(t, b)
@@ -146,9 +144,7 @@ func coordinated(t *testing.T, r *brokertest.Conn, id string) {
 // section: produce, end, of both generations of clients.
 func TestSecondProducerFencesTheFirst(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopic("t", nil)
 	coordinated(t, r, "x")
 	first := initProducer(r, "x", 60_000)
@@ -190,9 +186,7 @@ func TestSecondProducerFencesTheFirst(t *testing.T) {
 // fenced, and the id can be used again.
 func TestForgottenTransactionsAreAborted(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopic("t", nil)
 	coordinated(t, r, "x")
 	p := initProducer(r, "x", 50)
@@ -214,9 +208,7 @@ func TestForgottenTransactionsAreAborted(t *testing.T) {
 // question to the coordinator tells.
 func TestLateBatchesOpenNoTransaction(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopic("t", nil)
 	coordinated(t, r, "x")
 	for version, want := range map[int16]*kerr.Error{7: kerr.InvalidTxnState, 10: kerr.InvalidTxnState, 11: kerr.TransactionAbortable} {
@@ -255,11 +247,8 @@ func TestLateBatchesOpenNoTransaction(t *testing.T) {
 // Goal: admins see who has transactions, what hangs and since when, and can end it.
 func TestAdminsSeeAndEndTransactions(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	ctx := brokertest.Context(t)
+	b, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopic("t", nil)
 	coordinated(t, r, "x")
 	p := initProducer(r, "x", 60_000)
@@ -291,11 +280,8 @@ func TestAdminsSeeAndEndTransactions(t *testing.T) {
 // the next one.
 func TestTopicIsDeletedInsideATransaction(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	ctx := brokertest.Context(t)
+	b, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopic("t", nil)
 	r.CreateTopic("gone", nil)
 	producer := brokertest.Client(t, b, kgo.TransactionalID("x"))
@@ -373,11 +359,8 @@ func TestOffsetsAreCommittedWithTheTransaction(t *testing.T) {
 // one entry and one sync.
 func TestMarkersOfAShardTakeOneEntry(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.DataShardsPerNode = 1 })
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	ctx := brokertest.Context(t)
+	b, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.DataShardsPerNode = 1 })
 	const partitions = 50
 	r.CreateTopics(brokertest.NewTopic("t", partitions, nil))
 	coordinated(t, r, "x")
@@ -401,11 +384,8 @@ func TestMarkersOfAShardTakeOneEntry(t *testing.T) {
 // and consumers see what was committed.
 func TestPartitionMovesWhileTransactionsEnd(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.DataShardsPerNode = 2 })
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	ctx := brokertest.Context(t)
+	b, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.DataShardsPerNode = 2 })
 	r.CreateTopic("t", nil)
 	coordinated(t, r, "x")
 	producer := brokertest.Client(t, b, kgo.TransactionalID("x"), kgo.DefaultProduceTopic("t"))
@@ -435,11 +415,8 @@ func TestPartitionMovesWhileTransactionsEnd(t *testing.T) {
 func TestTransactionSettingsAreDynamic(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	ctx := brokertest.Context(t)
+	b, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopic("t", nil)
 	coordinated(t, r, "x")
 	admin := kadm.NewClient(brokertest.Client(t, b))
@@ -469,13 +446,11 @@ func TestNextTransactionOfManyPartitionsIsNotRefused(t *testing.T) {
 	t.Parallel()
 	b := brokertest.Start(t)
 	defer brokertest.Stop(t, b)
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	opts := []kgo.Opt{kgo.TransactionalID("t"), kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ManualFlushing(), kgo.RecordRetries(0)}
 	cl := brokertest.Client(t, b, opts...)
 	const partitions, heldBack = 50, 100 * time.Millisecond
-	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(cl), partitions, 1, nil, "t")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, cl, partitions, 1, "t")
 	var ended time.Time
 	for committed := 0; committed < 100; {
 		require.NoError(t, cl.BeginTransaction())

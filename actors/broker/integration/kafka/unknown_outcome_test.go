@@ -20,9 +20,7 @@ import (
 // with REQUEST_TIMED_OUT.
 func TestWhatHasNoOutcomeIsNoSuccess(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.Chaos, cfg.AdminAddr = true, "127.0.0.1:0" })
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	b, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.Chaos, cfg.AdminAddr = true, "127.0.0.1:0" })
 	r.CreateTopic("t", nil)
 	require.Zero(t, r.Produce("t", 0, brokertest.Batch("a", "b")).ErrorCode)
 	brokertest.InjectFault(t, b, chaos.Request{Target: "disk/wal", Fault: chaos.SlowFsync, Delay: chaos.Duration(10 * time.Second), For: chaos.Duration(time.Hour)})

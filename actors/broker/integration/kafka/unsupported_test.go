@@ -18,9 +18,7 @@ import (
 // tools go on without ACLs, and no client tries again for ever.
 func TestWhatIsNotServedIsSaid(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopic("t", nil)
 
 	acls := kmsg.NewPtrDescribeACLsRequest()
@@ -52,9 +50,7 @@ func TestWhatIsNotServedIsSaid(t *testing.T) {
 // At these codes all clients give up at once.
 func TestTransactionsWaitForTheUpgrade(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.MaxLevel = 1 })
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.MaxLevel = 1 })
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.Version, find.CoordinatorType, find.CoordinatorKeys = 4, 1, []string{"txn"}
 	found := brokertest.Request[*kmsg.FindCoordinatorResponse](r, find).Coordinators[0]
@@ -117,9 +113,7 @@ func TestANodeAloneTellsWhatItKnows(t *testing.T) {
 // Goal: a test can have its consumers begin at once, and sees that they will.
 func TestGroupsNeedNotWaitForMembers(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.GroupRebalanceDelay = -1 })
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	b, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) { cfg.GroupRebalanceDelay = -1 })
 	config := kmsg.NewPtrDescribeConfigsRequest()
 	config.Version = 4
 	config.Resources = []kmsg.DescribeConfigsRequestResource{{
@@ -131,9 +125,7 @@ func TestGroupsNeedNotWaitForMembers(t *testing.T) {
 // Goal: a consumer too old for zstd is told so, and does not meet bytes that it cannot read.
 func TestOldConsumersAreNotSentZstd(t *testing.T) {
 	t.Parallel()
-	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)))
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(vfs.NewMem(1)))
 	r.CreateTopic("t", map[string]string{"compression.type": "zstd"})
 	require.Zero(t, r.Produce("t", 0, brokertest.Batch("x")).ErrorCode)
 	for version, want := range map[int16]int16{9: kerr.UnsupportedCompressionType.Code, 10: 0} {

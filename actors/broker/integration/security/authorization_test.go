@@ -59,8 +59,7 @@ func startACLNode(t *testing.T, changes ...func(*broker.Config)) *aclNode {
 	admin, err := brokertest.NewClient(kgo.SeedBrokers(b.Addrs().Listeners[1].Addr), kgo.SASL(plain.Auth{User: "admin", Pass: "p"}.AsMechanism()))
 	require.NoError(t, err)
 	t.Cleanup(func() { admin.Close(); brokertest.Stop(t, b) })
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	_, err = kadm.NewClient(admin).FetchOffsets(ctx, "name-a") // once it is answered there are coordinators
 	require.NoError(t, err)
 	return &aclNode{t, b, admin, brokertest.Dial(t, b)}
@@ -261,8 +260,7 @@ func TestListsHideWhatClientsMayNotSee(t *testing.T) {
 	list := kmsg.NewPtrListGroupsRequest()
 	var offsets kadm.Offsets
 	offsets.Add(kadm.Offset{Topic: "b1", At: 1, LeaderEpoch: -1})
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	require.NoError(t, kadm.NewClient(g.admin).CommitAllOffsets(ctx, "ga", offsets))
 	require.Empty(t, brokertest.Request[*kmsg.ListGroupsResponse](g.anon, list).Groups)
 	g.alter(true, authz.ACL{Type: anyGroup, Pattern: 3, Name: "ga", Principal: "User:ANONYMOUS", Host: "*", Operation: kmsg.ACLOperationRead, Permission: 3})
@@ -302,8 +300,7 @@ func TestRightsEndOnOpenConnections(t *testing.T) {
 	t.Parallel()
 	g := startACLNode(t)
 	g.topic("t")
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	rule := func(op kmsg.ACLOperation) authz.ACL {
 		return authz.ACL{Type: anyTopic, Pattern: 3, Name: "t", Principal: "User:ANONYMOUS", Host: "*", Operation: op, Permission: 3}
 	}
@@ -330,8 +327,7 @@ func TestLoginsAreRenewedUnderLoad(t *testing.T) {
 	t.Parallel()
 	g := startACLNode(t, func(cfg *broker.Config) { cfg.Login.Lifetime = 4 * time.Second })
 	g.topic("t")
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	var logins atomic.Int64
 	count := plain.Plain(func(context.Context) (plain.Auth, error) {
 		logins.Add(1)

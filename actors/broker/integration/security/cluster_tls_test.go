@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/actors/broker"
@@ -39,8 +38,7 @@ func TestEncryptedCluster(t *testing.T) {
 	tlsFiles := certificates(t)
 	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) { cfg.ClusterTLS, cfg.GossipKeys = tlsFiles, keys })
 	cl := brokertest.Client(t, c.Nodes[0])
-	_, err := brokertest.CreateTopic(t.Context(), kadm.NewClient(cl), 3, 3, nil, "t")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(t.Context(), t, cl, 3, 3, "t")
 	for range 10 {
 		require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr())
 	}
@@ -89,8 +87,7 @@ func TestClusterIsLockedNodeByNode(t *testing.T) {
 	tlsFiles := certificates(t)
 	c := brokertest.StartCluster(t, 3)
 	cl := brokertest.Client(t, c.Nodes[0])
-	_, err := brokertest.CreateTopic(t.Context(), kadm.NewClient(cl), 3, 3, nil, "t")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(t.Context(), t, cl, 3, 3, "t")
 	for _, optional := range []bool{true, false} {
 		for i := range c.Nodes {
 			c.Stop(i)
@@ -107,7 +104,7 @@ func TestClusterIsLockedNodeByNode(t *testing.T) {
 	}
 	late := brokertest.Config(t, brokertest.Small)
 	late.Join, late.FormTimeout = []string{c.Nodes[0].Addrs().Gossip}, 2*time.Second
-	_, err = broker.Start(t.Context(), late)
+	_, err := broker.Start(t.Context(), late)
 	require.ErrorContains(t, err, "no cluster within 2s")
 }
 

@@ -3,7 +3,6 @@
 package storage_test
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -17,7 +16,6 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/broker/brokertest"
-	"chronik/internal/tier"
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
@@ -26,8 +24,7 @@ import (
 // at their offsets, also after a restart; an idempotent producer goes on.
 func TestCompactedTopicKeepsLastRecords(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	disk := vfs.NewMem(1)
 	change := func(cfg *broker.Config) {
 		cfg.CleanerInterval, cfg.CheckpointInterval, cfg.Logger = 20*time.Millisecond, 20*time.Millisecond, zerolog.Nop()
@@ -93,8 +90,7 @@ func TestCompactedTopicKeepsLastRecords(t *testing.T) {
 // rounds of which each is later than segment.ms.
 func TestCompactionStartsWhenItIsDue(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) {
 		cfg.CleanerInterval, cfg.CheckpointInterval = 20*time.Millisecond, 24*time.Hour
 	})

@@ -12,7 +12,6 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -232,9 +231,7 @@ func TestGroupsCommitOnNearlyFullDisk(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	disk := vfs.NewMem(1)
-	b := brokertest.Start(t, brokertest.OnFS(disk), brokertest.Quiet)
-	defer brokertest.Stop(t, b)
-	r := brokertest.Dial(t, b)
+	_, r := brokertest.StartAndDial(t, brokertest.OnFS(disk), brokertest.Quiet)
 	r.CreateTopic("t", nil)
 	commit := func() bool {
 		find := kmsg.NewPtrFindCoordinatorRequest()
@@ -268,13 +265,9 @@ func TestFollowerWithFullDiskGoesOn(t *testing.T) {
 		disks = append(disks, vfs.NewMem(uint64(len(disks))))
 		cfg.DataDir, cfg.FS, cfg.Logger = "/data", disks[len(disks)-1], zerolog.Nop()
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
-	cl, err := brokertest.NewClient(c.Seeds(), kgo.DefaultProduceTopic("t"), kgo.ProducerBatchMaxBytes(1_000_000), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	require.NoError(t, err)
-	defer cl.Close()
-	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 1, 3, nil, "t")
-	require.NoError(t, err)
+	ctx := brokertest.Context(t)
+	cl := c.Client(kgo.DefaultProduceTopic("t"), kgo.ProducerBatchMaxBytes(1_000_000), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	brokertest.MustCreateTopic(ctx, t, cl, 1, 3, "t")
 	detail := c.AwaitInSync(ctx, cl, "t")
 	leader, _ := c.ByID(detail.Partitions[0].Leader)
 	follower := (leader + 1) % 3

@@ -41,14 +41,12 @@ func writeDurably(t *testing.T, fsys vfs.FS, dir, name string, v any) {
 func TestR20InterruptedRecoveryGoesOn(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	rng := rand.New(rand.NewPCG(20, 7))
 	disk := vfs.NewMem(20)
 	b := brokertest.Start(t, brokertest.OnFS(disk), eagerly)
 	cl := brokertest.Client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(cl), crashPartitions, 1, nil, crashTopic)
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, cl, crashPartitions, 1, crashTopic)
 	known := &world{acked: make(brokertest.Acked), next: new(atomic.Int64)}
 	for known.count() < 300 {
 		work, stop := context.WithTimeout(ctx, 20*time.Millisecond)

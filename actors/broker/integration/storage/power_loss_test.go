@@ -160,15 +160,13 @@ func TestR12NothingAcknowledgedIsLostByAPowerFailure(t *testing.T) {
 }
 
 func powerFailures(t *testing.T, seed uint64, crashes int) {
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	rng := rand.New(rand.NewPCG(seed, 7))
 	disk := vfs.NewMem(seed)
 	known := &world{acked: make(brokertest.Acked), next: new(atomic.Int64)}
 	b := brokertest.Start(t, brokertest.OnFS(disk), eagerly)
 	cl := brokertest.Client(t, b)
-	_, err := brokertest.CreateTopic(ctx, kadm.NewClient(cl), crashPartitions, 1, nil, crashTopic)
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, cl, crashPartitions, 1, crashTopic)
 	for crash := range crashes {
 		disk, known = workUntil(ctx, t, b, disk, known, rng)
 		disk.Reseed(rng.Uint64())

@@ -100,8 +100,7 @@ func TestUnreadableSegmentIsRebuiltFromPeers(t *testing.T) {
 		cfg.SegmentBytes, cfg.ScrubInterval = 128<<10, 200*time.Millisecond
 		cfg.CheckpointInterval = 300 * time.Millisecond
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	acked := fillTopic(ctx, t, c, 3)
 	c.Stop(0)
 	disk := vfs.NewFault(vfs.OS())

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -55,13 +54,10 @@ func fillTopic(ctx context.Context, t *testing.T, c *brokertest.Cluster, factor 
 	cl, err := brokertest.NewClient(c.Seeds(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	require.NoError(t, err)
 	defer cl.Close()
-	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 1, factor, nil, "t")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, cl, 1, factor, "t")
 	acked := make(brokertest.Acked)
 	for i := range 60 {
-		r := &kgo.Record{Topic: "t", Value: fmt.Appendf(nil, "%d-%s", i, strings.Repeat("v", 10_000))}
-		require.NoError(t, cl.ProduceSync(ctx, r).FirstErr())
-		acked[brokertest.PositionOf(r)] = string(r.Value)
+		acked.Produce(ctx, t, cl, &kgo.Record{Topic: "t", Value: fmt.Appendf(nil, "%d-%s", i, strings.Repeat("v", 10_000))})
 	}
 	return acked
 }
@@ -77,8 +73,7 @@ func TestDamagedReplicaIsRebuiltFromItsPeers(t *testing.T) {
 		cfg.SegmentBytes, cfg.ScrubInterval = 128<<10, 200*time.Millisecond
 		cfg.CheckpointInterval = 300 * time.Millisecond
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	acked := fillTopic(ctx, t, c, 3)
 	for i := range 2 {
 		c.Stop(i)
@@ -107,8 +102,7 @@ func TestDamageWithoutASoundReplicaStaysOffline(t *testing.T) {
 		cfg.SegmentBytes, cfg.ScrubInterval = 128<<10, 200*time.Millisecond
 		cfg.CheckpointInterval = 300 * time.Millisecond
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	fillTopic(ctx, t, c, 3)
 	c.StopAll()
 	for i := range 3 {
@@ -124,12 +118,8 @@ func TestDamageWithoutASoundReplicaStaysOffline(t *testing.T) {
 	brokertest.Eventually(t, func() bool {
 		return strings.Contains(brokertest.Get(t, c.Nodes[0], "/api/v1/cluster"), "no other replica of the shard is fully intact")
 	})
-	cl, err := brokertest.NewClient(c.Seeds())
-	require.NoError(t, err)
-	defer cl.Close()
-	hasty, err := brokertest.NewClient(c.Seeds(), kgo.RecordRetries(1), kgo.RetryTimeout(5*time.Second))
-	require.NoError(t, err)
-	defer hasty.Close()
+	cl := c.Client()
+	hasty := c.Client(kgo.RecordRetries(1), kgo.RetryTimeout(5*time.Second))
 	brokertest.Eventually(t, func() bool {
 		p := brokertest.PartitionsAt(ctx, t, cl, c.Nodes[0].NodeID(), "t")[0]
 		return len(p.OfflineReplicas) == 3 && len(p.ISR) == 0
@@ -139,8 +129,7 @@ func TestDamageWithoutASoundReplicaStaysOffline(t *testing.T) {
 		require.Error(t, err)
 		return errors.Is(err, kerr.KafkaStorageError)
 	})
-	_, err = brokertest.CreateTopic(ctx, kadm.NewClient(cl), 1, 3, nil, "u")
-	require.NoError(t, err)
+	brokertest.MustCreateTopic(ctx, t, cl, 1, 3, "u")
 	require.NoError(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "u", Value: []byte("x")}).FirstErr())
 }
 
@@ -256,8 +245,7 @@ func TestReplicasAreCompared(t *testing.T) {
 	c := brokertest.StartCluster(t, 3, func(cfg *broker.Config) {
 		cfg.SegmentBytes, cfg.ScrubInterval, cfg.CheckpointInterval = 128<<10, -1, 200*time.Millisecond
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	fillTopic(ctx, t, c, 3)
 	for _, b := range c.Nodes {
 		brokertest.Eventually(t, func() bool {

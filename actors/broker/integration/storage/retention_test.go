@@ -1,7 +1,6 @@
 package storage_test
 
 import (
-	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -20,8 +19,7 @@ import (
 // newest records stay readable.
 func TestRetentionBytesMovesLogStart(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	b := brokertest.Start(t, func(cfg *broker.Config) {
 		cfg.RetentionInterval, cfg.CheckpointBytes = 50*time.Millisecond, 1<<20
 	})
@@ -65,8 +63,7 @@ func TestRetentionBytesMovesLogStart(t *testing.T) {
 func TestSegmentMsLetsRetentionReachOldRecords(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
-	defer cancel()
+	ctx := brokertest.Context(t)
 	b := brokertest.Start(t, brokertest.OnFS(vfs.NewMem(1)), func(cfg *broker.Config) {
 		cfg.RetentionInterval, cfg.CheckpointInterval = 10*time.Millisecond, 10*time.Millisecond
 	})

@@ -34,9 +34,9 @@ func (s *script1) putKey(t *testing.T, key string, value []byte) {
 	s.apply(func() { s.b.AddAppend(1, built) })
 }
 
-func (s *script1) mustCheckpoint(t *testing.T) {
+func (h *host) mustCheckpoint(t *testing.T) {
 	t.Helper()
-	_, err := s.data.Checkpoint(t.Context())
+	_, err := h.data.Checkpoint(t.Context())
 	require.NoError(t, err)
 }
 

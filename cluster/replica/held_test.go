@@ -23,8 +23,7 @@ func TestOnlyPrefixesAreLeftOut(t *testing.T) {
 	rng := rand.New(rand.NewPCG(12, 3))
 	leader, _ := openHost(t, rng, newMem(t, 12))
 	leader.data.Apply(story(rng, 60))
-	_, err := leader.data.Checkpoint(t.Context())
-	require.NoError(t, err)
+	leader.mustCheckpoint(t)
 	all := parseHeld(leader.data.Held())
 	require.Greater(t, len(all), 2)
 	const id = 1
@@ -55,8 +54,7 @@ func TestCompactedPartitionIsSentWhole(t *testing.T) {
 	rng := rand.New(rand.NewPCG(14, 3))
 	leader, _ := openHost(t, rng, newMem(t, 14))
 	leader.data.Apply(story(rng, 60))
-	_, err := leader.data.Checkpoint(t.Context())
-	require.NoError(t, err)
+	leader.mustCheckpoint(t)
 	const id = 1
 	good := parseHeld(leader.data.Held())[id]
 	done, err := leader.data.Log(id).Clean(t.Context(), partlog.Cleaning{NowMs: 1 << 40})
@@ -96,16 +94,14 @@ func TestDeletedKeysStayDeletedOnAFilledReplica(t *testing.T) {
 		s.item(entry.Open{Partition: 1})
 	}
 	put("deleted", []byte("value"), leader, late)
-	_, err := late.data.Checkpoint(t.Context())
-	require.NoError(t, err)
+	late.mustCheckpoint(t)
 	put("deleted", nil, leader)
 	for i := range 60 {
 		put(fmt.Sprint(i), make([]byte, 300), leader)
 	}
 	for now := range int64(2) { // the first cleaning marks the tombstone, the second removes it
-		_, err = leader.data.Checkpoint(t.Context())
-		require.NoError(t, err)
-		_, err = leader.data.Log(1).Clean(t.Context(), partlog.Cleaning{NowMs: 10 + now})
+		leader.mustCheckpoint(t)
+		_, err := leader.data.Log(1).Clean(t.Context(), partlog.Cleaning{NowMs: 10 + now})
 		require.NoError(t, err)
 		for i := range 60 {
 			put(fmt.Sprint(i), make([]byte, 300), leader)

@@ -53,8 +53,7 @@ func TestR5OlderProgramStopsAtAHigherLevel(t *testing.T) {
 	require.ErrorAs(t, failed, &level)
 	require.EqualValues(t, 2, h.data.Applied())
 	require.False(t, h.data.IsOpen(2, 0))
-	_, err = h.data.Checkpoint(t.Context())
-	require.NoError(t, err)
+	h.mustCheckpoint(t)
 	require.EqualValues(t, 2, h.data.CheckpointIndex())
 	h.crash(false)
 

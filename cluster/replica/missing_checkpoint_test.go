@@ -32,8 +32,7 @@ func TestMissingCheckpointCostsNoRecords(t *testing.T) {
 			require.NoError(t, err)
 			for _, part := range [][2]int{{0, 30}, {30, 60}} {
 				h.data.Apply(entries[part[0]:part[1]])
-				_, err := h.data.Checkpoint(t.Context())
-				require.NoError(t, err)
+				h.mustCheckpoint(t)
 			}
 			require.NoError(t, rafttest.Cut(h.log, 3, 1, entries[59].Index))
 			h.crash(false)

@@ -64,8 +64,7 @@ func TestPullCoversWhatIsGone(t *testing.T) {
 		}
 		a.write(i)
 	}
-	_, err := a.data.Checkpoint(t.Context())
-	require.NoError(t, err)
+	a.mustCheckpoint(t)
 	cleaned, err := a.data.Log(1).Clean(t.Context(), partlog.Cleaning{NowMs: 10})
 	require.NoError(t, err)
 	require.Positive(t, cleaned.Segments)
@@ -115,8 +114,7 @@ func TestPullCoversWhatIsGone(t *testing.T) {
 	require.Equal(t, durableOf(1, sealed).Epochs, b.data.Log(9).View().Epochs())
 	require.EqualValues(t, 70, b.data.Log(9).View().LogStart())
 
-	_, err = b.data.Checkpoint(t.Context())
-	require.NoError(t, err)
+	b.mustCheckpoint(t)
 	b.crash(false)
 	b.host, _ = openHost(t, rng, mem)
 	require.Equal(t, want, b.values(9), "read from files, with epochs checked")

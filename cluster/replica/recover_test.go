@@ -158,11 +158,9 @@ func filled(t *testing.T, rng *rand.Rand, seed uint64, entries []raft.Entry, ind
 	h, _ := openHost(t, rng, mem)
 	if n := len(entries); n > 0 {
 		h.data.Apply(entries[:n/2])
-		_, err := h.data.Checkpoint(t.Context())
-		require.NoError(t, err)
+		h.mustCheckpoint(t)
 		h.data.Apply(entries[n/2 : n*3/4])
-		_, err = h.data.Checkpoint(t.Context())
-		require.NoError(t, err)
+		h.mustCheckpoint(t)
 		h.data.Apply(entries[n*3/4:])
 	}
 	require.NoError(t, rafttest.Install(h.log, 3, 1, index, state))
@@ -194,8 +192,7 @@ func TestRecoverCrashAtEveryOperation(t *testing.T) {
 		entries := story(rng, 45)
 		leader, _ := openHost(t, rng, newMem(t, seed))
 		leader.data.Apply(entries[:len(entries)-8])
-		_, err := leader.data.Checkpoint(t.Context())
-		require.NoError(t, err)
+		leader.mustCheckpoint(t)
 		leader.data.Apply(entries[len(entries)-8:])
 		snapshot := snapshotOf(t, leader.data)
 		last := entries[len(entries)-1].Index
@@ -276,8 +273,7 @@ func TestRecoveredReplicaGoesOn(t *testing.T) {
 	f, applied := openFollower(t, mem)
 	require.Equal(t, last+1, applied)
 	f.data.Apply(entries[n:])
-	_, err := f.data.Checkpoint(t.Context())
-	require.NoError(t, err)
+	f.mustCheckpoint(t)
 	f.crash(true)
 	f, _ = openFollower(t, mem)
 	sameState(t, leader, f.host, "behind the snapshot")
@@ -367,15 +363,13 @@ func TestSnapshotIsOfOneMoment(t *testing.T) {
 	n := len(entries) - 20 // before partition 2 loses its log
 	leader, _ := openHost(t, rng, newMem(t, 6))
 	leader.data.Apply(entries[:n])
-	_, err := leader.data.Checkpoint(t.Context())
-	require.NoError(t, err)
+	leader.mustCheckpoint(t)
 	want := snapshotOf(t, leader.data)
 	s := leader.data.PrepareSnapshot()
 	require.InDelta(t, len(want), s.Size(), float64(len(want)/5+1000))
 	leader.data.Apply(entries[n:])
 	for range 2 {
-		_, err = leader.data.Checkpoint(t.Context())
-		require.NoError(t, err)
+		leader.mustCheckpoint(t)
 	}
 	var got bytes.Buffer
 	require.NoError(t, s.Save(&got, nil))
@@ -536,8 +530,7 @@ func TestRecoverFromCompactedLog(t *testing.T) {
 		require.NoError(t, err)
 		apply(func() { b.AddAppend(1, built) })
 	}
-	_, err := leader.data.Checkpoint(t.Context())
-	require.NoError(t, err)
+	leader.mustCheckpoint(t)
 	cleaned, err := leader.data.Log(1).Clean(t.Context(), partlog.Cleaning{NowMs: 10})
 	require.NoError(t, err)
 	require.Positive(t, cleaned.Segments)
@@ -615,8 +608,7 @@ func TestRecoverWideGap(t *testing.T) {
 			}
 		}
 	}
-	_, err := leader.data.Checkpoint(t.Context())
-	require.NoError(t, err)
+	leader.mustCheckpoint(t)
 	cleaned, err := leader.data.Log(1).Clean(t.Context(), partlog.Cleaning{NowMs: 10})
 	require.NoError(t, err)
 	require.Positive(t, cleaned.Segments)

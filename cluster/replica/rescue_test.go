@@ -28,8 +28,7 @@ func logged(t *testing.T, rng *rand.Rand, seed uint64, entries []raft.Entry, app
 	require.NoError(t, rafttest.Append(h.log, 3, 1, 4, commands, last, last-3))
 	if applied > 0 {
 		h.data.Apply(entries[:applied])
-		_, err := h.data.Checkpoint(t.Context())
-		require.NoError(t, err)
+		h.mustCheckpoint(t)
 	}
 	require.NoError(t, h.log.Close())
 	require.NoError(t, h.data.Close())

@@ -57,9 +57,7 @@ func (r *cleanRig) checkCommitted(maxBytes int) (abortedBatches int) {
 	defer read.Release()
 	for next := v.LogStart(); next < v.LastStable(); next = read.Next {
 		rows, err := v.ReadCommitted(&read, nil, next, maxBytes, true)
-		if err != nil {
-			r.t.Fatal(err)
-		}
+		require.NoError(r.t, err)
 		if read.Next <= next {
 			break // a batch reaches over the last stable offset
 		}

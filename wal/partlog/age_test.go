@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/wal/vfs"
 )
 
@@ -33,9 +35,7 @@ func backdate(t *testing.T, dir string, by time.Duration) {
 		}
 		return os.Chtimes(path, time.Time{}, info.ModTime().Add(-by))
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 }
 
 func wantRetentionStart(t *testing.T, l *Log, after, retention time.Duration, want int64) {
@@ -83,9 +83,7 @@ func TestSpilledRecordsWithoutTimestampsExpire(t *testing.T) {
 		err = s.flushSpill()
 	}
 	s.wmu.Unlock()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	mustFlush(t, s)
 	wantBases(t, l)
 	wantRetentionStart(t, l, 0, ageDay, 0)

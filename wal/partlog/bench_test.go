@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/protocol/batch"
 	"chronik/wal/invariant"
 	"chronik/wal/vfs"
@@ -107,9 +109,7 @@ func TestIdlePartitionsAreSmall(t *testing.T) {
 	}
 	b := testBatch(t, 1, 10, 1, 'x')
 	for id := uint64(1); id <= n; id++ {
-		if err := s.Log(id).AppendStable(b, 0, 1, 1); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.Log(id).AppendStable(b, 0, 1, 1))
 	}
 	if used := s.opts.Budget.Used(); used > 2<<20 {
 		t.Errorf("%d small batches hold %d bytes of tail", n, used)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/wal/vfs"
 )
 
@@ -36,9 +38,7 @@ func damageAtRandom(t *testing.T, seed uint64) (hit int) {
 		r.opts.KeepBytes, r.opts.KeepRunBytes = 1, 1
 	}
 	r.opts.Budget = NewBudget(int64(3+rng.IntN(12)) * 2048)
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	for range 3 {
 		r.create()
 	}
@@ -50,14 +50,10 @@ func damageAtRandom(t *testing.T, seed uint64) (hit int) {
 				r.append(id, 1+rng.IntN(3), []int{10, 100, 400, 900}[rng.IntN(4)], int32(rng.IntN(10)/9))
 			}
 			if rng.IntN(2) == 0 {
-				if err := r.flush(); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, r.flush())
 			}
 		}
-		if err := r.flush(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, r.flush())
 	}
 	look := func(mayHit bool) {
 		t.Helper()
@@ -79,17 +75,13 @@ func damageAtRandom(t *testing.T, seed uint64) (hit int) {
 		r.s.Close()
 		files := listFiles(t, mem, "/data/s1")
 		hurt(t, mem, rng, files[rng.IntN(len(files))])
-		if err := r.open(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, r.open())
 		look(true)
 		for range 2 {
 			work()
 			look(false)
 			r.s.Close()
-			if err := r.open(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.open())
 			look(false)
 		}
 		for _, id := range r.ids() {
@@ -98,9 +90,7 @@ func damageAtRandom(t *testing.T, seed uint64) (hit int) {
 		r.check(1000)
 		if rng.IntN(2) == 0 {
 			r.s.Close()
-			if err := r.open(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.open())
 			r.check(1000)
 		}
 	}
@@ -112,16 +102,12 @@ func damageAtRandom(t *testing.T, seed uint64) (hit int) {
 func hurt(t *testing.T, mem *vfs.Mem, rng *rand.Rand, path string) {
 	t.Helper()
 	info, err := mem.Stat(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	version := strings.HasSuffix(path, spillSuffix) || strings.HasSuffix(path, keptSuffix)
 	switch what := rng.IntN(4); {
 	case info.Size == 0 || what == 0:
-		if err := mem.Remove(path); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, mem.Remove(path))
 	case what == 1:
 		b := readWhole(t, mem, path)
 		writeWhole(t, mem, path, b[:rng.IntN(len(b))])

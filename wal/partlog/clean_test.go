@@ -8,6 +8,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"chronik/protocol/batch"
@@ -62,9 +63,7 @@ func (r *cleanRig) begin() error {
 }
 
 func (r *cleanRig) apply(b []byte, base, stable int64) {
-	if err := r.s.Log(1).AppendStable(b, base, 0, stable); err != nil {
-		r.t.Fatal(err)
-	}
+	require.NoError(r.t, r.s.Log(1).AppendStable(b, base, 0, stable))
 }
 
 type keyValue struct {
@@ -82,17 +81,13 @@ func (r *cleanRig) append(codec batch.Codec, producer int64, transactional bool,
 	b := batch.NewBuilder(opts)
 	for _, kv := range records {
 		r.now++
-		if err := b.Append(r.now, []byte(kv.key), kv.value); err != nil {
-			r.t.Fatal(err)
-		}
+		require.NoError(r.t, b.Append(r.now, []byte(kv.key), kv.value))
 		if transactional {
 			r.pending[producer] = append(r.pending[producer], r.all.end+int64(b.NumRecords()-1))
 		}
 	}
 	built, err := b.Build()
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	require.NoError(r.t, err)
 	if _, ok := r.open[producer]; transactional && !ok {
 		r.open[producer] = r.all.end
 	}
@@ -148,9 +143,7 @@ func (r *cleanRig) truth(batches [][]byte) map[string]string {
 			continue
 		}
 		for rec, err := range batch.Records(b) {
-			if err != nil {
-				r.t.Fatal(err)
-			}
+			require.NoError(r.t, err)
 			first, open := r.open[b.ProducerID()]
 			switch {
 			case rec.Offset < r.all.logStart, r.aborted[rec.Offset], open && b.IsTransactional() && rec.Offset >= first:
@@ -174,9 +167,7 @@ func (r *cleanRig) check() {
 		r.t.Fatalf("log ends at %d, want %d", v.HighWatermark(), r.all.end)
 	}
 	raw, err := readAll(v, v.LogStart(), 700)
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	require.NoError(r.t, err)
 	var got [][]byte
 	at := 0
 	for len(raw) > 0 {
@@ -244,9 +235,7 @@ func textOf(rec *batch.Record) string {
 func TestCleanedLogKeepsLastValues(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		r := newCleanRig(rt, vfs.NewMem(1))
-		if err := r.begin(); err != nil {
-			rt.Fatal(err)
-		}
+		require.NoError(rt, r.begin())
 		keys := rapid.Custom(func(rt *rapid.T) keyValue {
 			kv := keyValue{key: fmt.Sprint("k", rapid.IntRange(0, 6).Draw(rt, "key"))}
 			if rapid.IntRange(0, 3).Draw(rt, "tombstone") > 0 {
@@ -256,9 +245,7 @@ func TestCleanedLogKeepsLastValues(t *testing.T) {
 		})
 		codec := rapid.SampledFrom([]batch.Codec{batch.None, batch.None, batch.Gzip, batch.Snappy, batch.LZ4, batch.Zstd})
 		flush := func(rt *rapid.T) {
-			if err := r.flush(); err != nil {
-				rt.Fatal(err)
-			}
+			require.NoError(rt, r.flush())
 		}
 		add := func(rt *rapid.T) {
 			for range rapid.IntRange(1, 6).Draw(rt, "batches") {
@@ -298,9 +285,7 @@ func TestCleanedLogKeepsLastValues(t *testing.T) {
 			"restart": func(rt *rapid.T) {
 				r.s.Close()
 				r.mem.Crash()
-				if err := r.begin(); err != nil {
-					rt.Fatal(err)
-				}
+				require.NoError(rt, r.begin())
 				r.check()
 			},
 		})
@@ -387,16 +372,12 @@ func cleanWorkload(r *cleanRig, fault *vfs.Fault, k int) error {
 // lags, R10's bounds, the last segment.
 func TestCleaningIsDue(t *testing.T) {
 	r := newCleanRig(t, vfs.NewMem(1))
-	if err := r.begin(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.begin())
 	defer r.s.Close()
 	cleaned := func(c Cleaning) int {
 		t.Helper()
 		done, err := r.clean(c)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		r.check()
 		return done.Segments
 	}
@@ -404,9 +385,7 @@ func TestCleaningIsDue(t *testing.T) {
 	if cleaned(Cleaning{}) != 0 {
 		t.Fatal("nothing is checkpointed yet")
 	}
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	if n := len(r.s.Log(1).View().files.segs); n < 4 {
 		t.Fatalf("%d segments", n)
 	}
@@ -428,9 +407,7 @@ func TestCleaningIsDue(t *testing.T) {
 	}
 	r.append(batch.None, 5, true, keyValue{"t", []byte("open")})
 	r.fillKeys(20, 3)
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	cleaned(Cleaning{})
 	for _, seg := range r.s.Log(1).View().files.segs {
 		if seg.gaps() && seg.end > r.all.stable {
@@ -439,9 +416,7 @@ func TestCleaningIsDue(t *testing.T) {
 	}
 	r.end(5, true)
 	r.fillKeys(20, 3)
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	if cleaned(Cleaning{}) == 0 {
 		t.Fatal("the transaction is decided")
 	}
@@ -451,9 +426,7 @@ func TestCleaningIsDue(t *testing.T) {
 // the next one after it. So does a marker, once the records of its transaction are gone.
 func TestTombstonesGoLater(t *testing.T) {
 	r := newCleanRig(t, vfs.NewMem(1))
-	if err := r.begin(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.begin())
 	defer r.s.Close()
 	r.append(batch.LZ4, 0, false, keyValue{"a", []byte("value")})
 	r.append(batch.LZ4, 0, false, keyValue{"b", []byte("value")}, keyValue{"a", nil})
@@ -464,22 +437,16 @@ func TestTombstonesGoLater(t *testing.T) {
 	round := func() (tombstones, commits, aborts int) {
 		t.Helper()
 		r.fillKeys(14, 1)
-		if err := r.flush(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, r.flush())
 		if _, err := r.clean(Cleaning{DeleteRetentionMs: 100}); err != nil {
 			t.Fatal(err)
 		}
 		r.check()
 		raw, err := readAll(r.s.Log(1).View(), 0, 1<<20)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for len(raw) > 0 {
 			b, rest, err := batch.Next(raw)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if m, err := batch.ParseMarker(b); err == nil && m.Commit {
 				commits++
 			} else if err == nil {
@@ -519,29 +486,21 @@ func TestTombstonesGoLater(t *testing.T) {
 // Goal: delete.retention.ms has no upper limit, so tombstones can be kept for ever.
 func TestTombstonesStayForEver(t *testing.T) {
 	r := newCleanRig(t, vfs.NewMem(1))
-	if err := r.begin(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.begin())
 	defer r.s.Close()
 	r.append(batch.None, 0, false, keyValue{"a", nil})
 	for range 3 {
 		r.fillKeys(14, 1)
-		if err := r.flush(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, r.flush())
 		if _, err := r.clean(Cleaning{DeleteRetentionMs: math.MaxInt64}); err != nil {
 			t.Fatal(err)
 		}
 		r.now += 100
 	}
 	raw, err := readAll(r.s.Log(1).View(), 0, 1<<20)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	first, _, err := batch.Next(raw)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for rec := range batch.Records(first) {
 		if string(rec.Key) == "a" && rec.Value == nil && rec.Offset == 0 {
 			return
@@ -555,9 +514,7 @@ func TestTombstonesStayForEver(t *testing.T) {
 // -race.
 func TestReadersBesideCleaning(t *testing.T) {
 	r := newCleanRig(t, vfs.NewMem(1))
-	if err := r.begin(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.begin())
 	defer r.s.Close()
 	r.fillKeys(10, 4)
 	stop := make(chan struct{})
@@ -586,18 +543,14 @@ func TestReadersBesideCleaning(t *testing.T) {
 	}
 	for range 20 {
 		r.fillKeys(10, 4)
-		if err := r.flush(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, r.flush())
 		if _, err := r.clean(Cleaning{}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	close(stop)
 	for range 2 {
-		if err := <-failed; err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, <-failed)
 	}
 	r.check()
 }
@@ -642,14 +595,10 @@ func TestCleaningOfDamagedSegments(t *testing.T) {
 	r.opts.FS = fault
 	var damaged []uint64
 	r.opts.OnDamage = func(id uint64, _ *CorruptionError) { damaged = append(damaged, id) }
-	if err := r.begin(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.begin())
 	defer r.s.Close()
 	r.fillKeys(20, 3)
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	full := errors.New("disk is full")
 	fault.Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "*.cleaning", Err: full, Times: 1})
 	if _, err := r.clean(Cleaning{}); !errors.Is(err, full) {
@@ -666,9 +615,7 @@ func TestCleaningOfDamagedSegments(t *testing.T) {
 	}
 	fault.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.cleaning", Err: full, Times: 1})
 	r.fillKeys(20, 3)
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	for range 2 {
 		if _, err := r.clean(Cleaning{}); !errors.Is(err, ErrSync) {
 			t.Fatal("an fsync error is final:", err)
@@ -702,21 +649,15 @@ func TestSegmentNames(t *testing.T) {
 // segments are compacted meanwhile: of the records at its end none may be left.
 func TestPinnedViewOutlivesCleaning(t *testing.T) {
 	r := newCleanRig(t, vfs.NewMem(1))
-	if err := r.begin(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.begin())
 	defer r.s.Close()
 	r.fillKeys(20, 3)
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	release := r.s.Pin()
 	v := r.s.Log(1).View()
 	want := r.all.read(0, math.MaxInt, true, math.MaxInt64)
 	r.fillKeys(20, 3)
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	if done, err := r.clean(Cleaning{}); err != nil || done.Segments == 0 {
 		t.Fatalf("cleaned %+v, %v", done, err)
 	}
@@ -726,9 +667,7 @@ func TestPinnedViewOutlivesCleaning(t *testing.T) {
 	}
 	release()
 	names, err := r.mem.List(r.s.partitionDir(1))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if segs := r.s.Log(1).View().files.segs; len(names) > 3*len(segs) {
 		t.Fatalf("%d files for %d segments after the last pin", len(names), len(segs))
 	}
@@ -741,18 +680,14 @@ func TestCleaningOfAReplacedLogIsGivenUp(t *testing.T) {
 	for pause := 1; ; pause++ {
 		r := newCleanRig(t, vfs.NewMem(1))
 		r.opts.SegmentBytes = 1 << 20
-		if err := r.begin(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, r.begin())
 		fill := func(keys, size int) {
 			for i := range 12 {
 				r.append(0, 0, false, keyValue{fmt.Sprint("k", i%keys), make([]byte, size)})
 			}
 		}
 		fill(5, 300<<10)
-		if err := r.flush(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, r.flush())
 		pauses := 0
 		_, err := r.clean(Cleaning{Pace: func(context.Context, int) error {
 			if pauses++; pauses != pause {
@@ -765,9 +700,7 @@ func TestCleaningOfAReplacedLogIsGivenUp(t *testing.T) {
 			fill(50, 200<<10)
 			return r.flush()
 		}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		r.check()
 		r.s.Close()
 		if pauses < pause {

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
@@ -18,13 +20,9 @@ import (
 func numbered(t testing.TB, id uint64, offset int64) []byte {
 	b := batch.NewBuilder(batch.Options{})
 	value := fmt.Appendf(nil, "%d/%d/%0*d", id, offset, 20+offset%300, 0)
-	if err := b.Append(offset, nil, value); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, b.Append(offset, nil, value))
 	out, err := b.Build()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return out
 }
 
@@ -83,9 +81,7 @@ func TestConcurrentReadersSeeTheTruth(t *testing.T) {
 			}
 			v := l.View()
 			end := v.HighWatermark()
-			if err := l.AppendStable(numbered(t, id, end), end, int32(end/1000), end+1); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, l.AppendStable(numbered(t, id, end), end, int32(end/1000), end+1))
 			if rng.IntN(200) == 0 {
 				l.AdvanceStart(v.LogStart() + rng.Int64N(end+1-v.LogStart()))
 			}
@@ -224,9 +220,7 @@ func TestAppendDropsMarkedEntries(t *testing.T) {
 	for range 10 {
 		mustAppend(t, l, m, testBatch(t, 1, 200, 1, 'x'), 0)
 	}
-	if err := s.writeLogs([]*Log{l}, []int64{m.end}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.writeLogs([]*Log{l}, []int64{m.end}))
 	l.releaseTo.Store(7)
 	mustAppend(t, l, m, testBatch(t, 1, 200, 1, 'x'), 0)
 	v := l.View()

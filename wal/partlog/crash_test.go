@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/wal/vfs"
 )
 
@@ -93,9 +95,7 @@ func crashAt(t *testing.T, k int, keep bool, crash func(*vfs.Mem)) bool {
 		r.s.Close() // a second time after a reopen that did not succeed
 	}
 	if !fault.Crashed() {
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if kept := r.keptFiles(); keep != (kept > 0) {
 			t.Fatalf("%d kept segments", kept)
 		}
@@ -201,15 +201,11 @@ func TestR10AppendsWriteWhileAFlushIsUnderWay(t *testing.T) {
 		mem := vfs.NewMem(uint64(extents))
 		r := newRig(t, mem, mem)
 		r.opts.SpillBytes = 16 << 10
-		if err := r.open(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, r.open())
 		r.create()
 		for range extents {
 			r.append(1, 1, 10, 0)
-			if err := r.flush(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.flush())
 		}
 		r.append(1, 2, 100, 0)
 		r.append(1, 2, 100, 1)
@@ -222,9 +218,7 @@ func TestR10AppendsWriteWhileAFlushIsUnderWay(t *testing.T) {
 		if v := r.s.Log(1).View(); v.fileEnd <= state[1].end {
 			t.Fatalf("nothing was written early: files end at %d, the checkpoint at %d", v.fileEnd, state[1].end)
 		}
-		if err := f.Run(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, f.Run(t.Context()))
 		r.ckpt = state
 		mem.Crash()
 		r.s.Close()
@@ -242,16 +236,12 @@ func TestR10CutIsDurable(t *testing.T) {
 	mem := vfs.NewMem(1)
 	r := newRig(t, mem, mem)
 	r.opts.Budget = nil
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	r.create()
 	for range 10 {
 		r.append(1, 1, 180, 0)
 	}
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	r.s.Close()
 	mem.Kill()
 	files := listFiles(t, mem, "/data/s1/r1/p1")
@@ -265,16 +255,10 @@ func TestR10CutIsDurable(t *testing.T) {
 	junk := "/data/s1/r1/p1/00000000000000000012.log"
 	writeWhole(t, mem, junk, testBatch(t, 1, 700, 1, 'j'))
 	syncFile(t, mem, junk)
-	if err := mem.SyncDir("/data/s1/r1/p1"); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, mem.SyncDir("/data/s1/r1/p1"))
+	require.NoError(t, r.open())
 	r.check(1000)
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	crashed := mem.Clone()
 	crashed.Crash()
 	for path, size := range sizes {
@@ -283,9 +267,7 @@ func TestR10CutIsDurable(t *testing.T) {
 		}
 	}
 	r.append(1, 5, 220, 0)
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	if f := r.s.Log(1).View().files; len(f.segs) != 1 || len(f.spill) != 0 {
 		t.Fatalf("%d segments: a new one syncs the directory", len(f.segs))
 	}
@@ -301,13 +283,9 @@ func TestR10CutIsDurable(t *testing.T) {
 func syncFile(t *testing.T, fsys vfs.FS, path string) {
 	t.Helper()
 	f, err := fsys.OpenReadWrite(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer f.Close()
-	if err := f.Sync(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, f.Sync())
 }
 
 // Goal: R10: a partition that is first touched after a commit is cleaned as
@@ -317,34 +295,24 @@ func TestR10LateAndInheritedCleaning(t *testing.T) {
 	mem := vfs.NewMem(1)
 	r := newRig(t, mem, mem)
 	r.opts.Budget = nil
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	r.create()
 	r.create()
 	for range 10 {
 		r.append(1, 1, 900, 0)
 	}
 	r.append(2, 1, 100, 0)
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	r.s.Close()
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	before := len(listFiles(t, mem, "/data/s1/r1/p1"))
 	r.advance(1, 8)
 	r.append(2, 1, 2000, 0)
-	if err := r.s.BeginFlush().Run(t.Context()); err != nil { // no checkpoint
-		t.Fatal(err)
-	}
+	require.NoError(t, r.s.BeginFlush().Run(t.Context())) // no checkpoint
 	if len(listFiles(t, mem, "/data/s1/r1/p1")) != before || len(listFiles(t, mem, "/data/s1/r1/spill")) != 1 {
 		t.Fatal("files went without a checkpoint")
 	}
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	if n := len(listFiles(t, mem, "/data/s1/r1/spill")); n != 0 {
 		t.Errorf("%d spill files after the next checkpoint", n)
 	}
@@ -406,9 +374,7 @@ func crashTwice(t *testing.T, first, k int) bool {
 	fault := vfs.NewFault(mem)
 	r := newRig(t, mem, fault)
 	fault.CrashAt(first)
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	if err := crashWorkload(r); err == nil {
 		t.Fatalf("no crash at %d", first)
 	}
@@ -431,9 +397,7 @@ func crashTwice(t *testing.T, first, k int) bool {
 		r.s.Close()
 	}
 	if !fault.Crashed() {
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return false
 	}
 	mem.CrashTorn()
@@ -449,9 +413,7 @@ func crashTwice(t *testing.T, first, k int) bool {
 func TestR10FilesGoOnlyAfterCommit(t *testing.T) {
 	mem := vfs.NewMem(1)
 	r := newRig(t, mem, mem)
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	defer func() { r.s.Close() }()
 	for range 3 {
 		r.create()
@@ -461,9 +423,7 @@ func TestR10FilesGoOnlyAfterCommit(t *testing.T) {
 		r.append(2, 2, 600, 0)
 	}
 	r.append(3, 1, 100, 0)
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	count := func(dir string) int {
 		names, err := mem.List(dir)
 		if err != nil {
@@ -476,9 +436,7 @@ func TestR10FilesGoOnlyAfterCommit(t *testing.T) {
 	r.advance(2, r.live[2].end)
 	r.append(3, 2, 700, 0) // grows out of the spill file
 	f := r.s.BeginFlush()
-	if err := f.Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, f.Run(t.Context()))
 	if count("/data/s1/r1/p1") != before1 || count("/data/s1/r1/p2") != before2 || count("/data/s1/r1/spill") == 0 {
 		t.Fatal("files went before the checkpoint")
 	}
@@ -497,22 +455,16 @@ func TestR10FilesGoOnlyAfterCommit(t *testing.T) {
 func TestR10OpenDeletesUnknownFiles(t *testing.T) {
 	mem := vfs.NewMem(1)
 	r := newRig(t, mem, mem)
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	id := r.create()
 	for range 10 {
 		r.append(id, 2, 600, 0)
 	}
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	r.s.Close()
 	dir := "/data/s1/r1/"
 	for _, name := range []string{"p77", "checkpoint", "staging"} {
-		if err := mem.MkdirAll(dir + name); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, mem.MkdirAll(dir+name))
 	}
 	ours := []string{
 		"p77/00000000000000000000.log", "p1/junk", "p1/00000000000000000001.index",
@@ -521,14 +473,10 @@ func TestR10OpenDeletesUnknownFiles(t *testing.T) {
 	others := []string{"checkpoint/full", "staging/p1", "note", "p01"}
 	for _, name := range append(ours, others...) {
 		f, err := mem.Create(dir + name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		f.Close()
 	}
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	defer func() { r.s.Close() }()
 	r.check(1000)
 	for _, name := range ours {
@@ -548,17 +496,13 @@ func TestR10OpenDeletesUnknownFiles(t *testing.T) {
 func TestSealedIndexesAreDurable(t *testing.T) {
 	mem := vfs.NewMem(1)
 	r := newRig(t, mem, mem)
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	defer func() { r.s.Close() }()
 	r.create()
 	for range 30 {
 		r.append(1, 1, 300, 0)
 	}
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	after := mem.Clone()
 	after.Crash()
 	segs := r.s.Log(1).View().files.segs

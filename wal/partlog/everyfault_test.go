@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/wal/vfs"
 )
 
@@ -126,9 +128,7 @@ func refuseOnce(t *testing.T, rule vfs.Rule, n int, keep bool) bool {
 	if keep {
 		r.keepLog()
 	}
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	rule.Nth, rule.Times = n, 1
 	refused := fault.Inject(rule)
 	faultWorkload(r)
@@ -171,9 +171,7 @@ func refuseAtRandom(t *testing.T, seed uint64) {
 		r.opts.KeepBytes, r.opts.KeepRunBytes = 1, 1
 	}
 	r.opts.Budget = NewBudget(int64(3+rng.IntN(12)) * 2048)
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	r.create()
 	var bad *vfs.Injected
 	heal := func() {
@@ -224,9 +222,7 @@ func refuseAtRandom(t *testing.T, seed uint64) {
 					r.log.f = nil
 				}
 			}
-			if err := r.open(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.open())
 			if rng.IntN(2) == 0 {
 				r.checkCheckpoint()
 			}
@@ -245,13 +241,9 @@ func refuseAtRandom(t *testing.T, seed uint64) {
 		}
 	}
 	heal()
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	r.s.Close()
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	r.check(800)
 	r.s.Close()
 }

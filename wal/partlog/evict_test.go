@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/wal/vfs"
 )
 
@@ -43,20 +45,14 @@ func TestReplayOverBudgetLeavesDirectoriesAlone(t *testing.T) {
 	mem := vfs.NewMem(1)
 	fault := vfs.NewFault(mem)
 	r := newRig(t, mem, fault)
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	for range 20 {
 		r.append(r.create(), 2, 2000, 0) // enough for segments
 	}
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	r.s.Close()
 	looks := fault.Inject(vfs.Rule{Ops: vfs.OpList, Path: "p*"})
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	for _, id := range r.ids() {
 		r.append(id, 2, 2000, 0)
 	}
@@ -67,13 +63,9 @@ func TestReplayOverBudgetLeavesDirectoriesAlone(t *testing.T) {
 	if looks.Fired() == 0 {
 		t.Error("a reader looks at its partition's directory")
 	}
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	r.s.Close()
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	r.check(1000)
 	r.s.Close()
 }
@@ -101,9 +93,7 @@ func TestFlushGivesMemoryBackAsItWrites(t *testing.T) {
 		}
 	}
 	all := opts.Budget.Used()
-	if err := s.BeginFlush().Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.BeginFlush().Run(t.Context()))
 	if n := len(used); n < 16 || used[n/2] > all*3/4 || used[n-1] > all/8 {
 		t.Fatalf("of %d bytes are left after each piece: %d", all, used)
 	}

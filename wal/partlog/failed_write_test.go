@@ -4,6 +4,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/wal/vfs"
 )
 
@@ -39,9 +41,7 @@ func TestRefusedSegmentWriteNeverCounts(t *testing.T) {
 			s.Close()
 
 			s = mustOpen(t, opts, m.durable(1))
-			if err := s.Log(1).Load(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, s.Log(1).Load())
 			checkLog(t, s.Log(1), m, 1000)
 			if _, _, _, _, err := s.Log(1).View().MaxTimestamp(); err != nil {
 				t.Fatal(err)

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/wal/vfs"
 )
 
@@ -26,9 +28,7 @@ func TestR12SyncErrorIsFinal(t *testing.T) {
 			mem := vfs.NewMem(1)
 			fault := vfs.NewFault(mem)
 			r := newRig(t, mem, fault)
-			if err := r.open(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.open())
 			for id := r.create(); id < 4; id = r.create() {
 				for range 4 * id {
 					r.append(id, 2, 200*int(id-1)+20, 0)
@@ -37,9 +37,7 @@ func TestR12SyncErrorIsFinal(t *testing.T) {
 			rule := fault.Inject(vfs.Rule{Ops: ops, Nth: n, Times: 1, Err: syscall.EIO})
 			err := r.flush()
 			if rule.Fired() == 0 {
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 				break
 			}
 			seen++
@@ -68,17 +66,13 @@ func TestFullDiskIsNotFinal(t *testing.T) {
 			mem := vfs.NewMem(1)
 			fault := vfs.NewFault(mem)
 			r := newRig(t, mem, fault)
-			if err := r.open(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.open())
 			for id := r.create(); id < 5; id = r.create() {
 				for range 3 * id {
 					r.append(id, 2, 200*int(id-1)+20, 0)
 				}
 			}
-			if err := r.flush(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.flush())
 			for id := range uint64(4) {
 				for range 3 * (id + 1) {
 					r.append(id+1, 2, 200*int(id)+20, 0)
@@ -119,9 +113,7 @@ func TestR14AppendOverBudgetOnFullDisk(t *testing.T) {
 	mem := vfs.NewMem(1)
 	fault := vfs.NewFault(mem)
 	r := newRig(t, mem, fault)
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	defer func() { r.s.Close() }()
 	id := r.create()
 	rule := fault.Inject(vfs.Rule{Ops: vfs.OpWrite, Err: syscall.ENOSPC})
@@ -143,15 +135,11 @@ func TestR14AppendOverBudgetOnFullDisk(t *testing.T) {
 func listFiles(t *testing.T, fsys vfs.FS, dir string) (files []string) {
 	t.Helper()
 	names, err := fsys.List(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, name := range names {
 		path := filepath.Join(dir, name)
 		info, err := fsys.Stat(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if info.IsDir {
 			files = append(files, listFiles(t, fsys, path)...)
 		} else {
@@ -165,9 +153,7 @@ func listFiles(t *testing.T, fsys vfs.FS, dir string) (files []string) {
 func flipBit(t *testing.T, fsys vfs.FS, path string, at int64, bit int) {
 	t.Helper()
 	f, err := fsys.OpenReadWrite(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer f.Close()
 	var b [1]byte
 	if _, err := f.ReadAt(b[:], at); err != nil {
@@ -210,29 +196,21 @@ func readsOnlyTruth(l *Log, m *modelLog) (damaged bool, ok bool) {
 func TestFlippedBitIsNeverServed(t *testing.T) {
 	mem := vfs.NewMem(1)
 	r := newRig(t, mem, mem)
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	r.create()
 	r.create()
 	for i := range 12 {
 		r.append(1, 2, 150+10*i, int32(i/6)-int32((i-1)/6))
 	}
 	r.append(2, 2, 100, 0)
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	r.append(2, 2, 100, 1)
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	r.s.Close()
 	kinds := map[string]int{}
 	for _, path := range listFiles(t, mem, "/data") {
 		info, err := mem.Stat(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for at := int64(0); at < info.Size; at += int64(sampled(t, 7)) {
 			bit := int(at*7+3) % 8
 			damaged := checkFlip(t, r, mem.Clone(), path, at, bit)
@@ -298,35 +276,25 @@ func TestDamageLeavesAHole(t *testing.T) {
 			r := newRig(t, mem, mem)
 			var reported []uint64
 			r.opts.OnDamage = func(id uint64, d *CorruptionError) { reported = append(reported, id) }
-			if err := r.open(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.open())
 			r.create()
 			r.create()
 			for range 12 {
 				r.append(1, 2, 300, 0)
 			}
 			r.append(2, 1, 10, 0)
-			if err := r.flush(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.flush())
 			r.append(1, 1, 20, 0)
-			if err := r.flush(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.flush())
 			r.s.Close()
 			breakFiles(t, mem, victim)
-			if err := r.open(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.open())
 			for range 6 {
 				r.append(1, 2, 300, 0)
 			}
 			r.append(2, 1, 900, 0)
 			for range 2 {
-				if err := r.flush(); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, r.flush())
 			}
 			check := func() {
 				t.Helper()
@@ -345,9 +313,7 @@ func TestDamageLeavesAHole(t *testing.T) {
 				t.Fatalf("damage of partition 1 was not reported: %v", reported)
 			}
 			r.s.Close()
-			if err := r.open(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.open())
 			defer func() { r.s.Close() }()
 			check()
 		})
@@ -359,24 +325,16 @@ func breakFiles(t *testing.T, mem *vfs.Mem, victim string) {
 	switch victim {
 	case "spill":
 		for _, path := range listFiles(t, mem, "/data/s1/r1/spill") {
-			if err := mem.Remove(path); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, mem.Remove(path))
 		}
 	case "p1 cut":
 		files := slices.DeleteFunc(listFiles(t, mem, "/data/s1/r1/p1"), func(path string) bool { return filepath.Ext(path) != logSuffix })
 		f, err := mem.OpenReadWrite(files[len(files)-1])
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer f.Close()
-		if err := f.Truncate(100); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, f.Truncate(100))
 	default:
-		if err := mem.Remove("/data/s1/r1/" + victim); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, mem.Remove("/data/s1/r1/"+victim))
 	}
 }
 
@@ -386,21 +344,15 @@ func TestReadErrorIsReturned(t *testing.T) {
 	mem := vfs.NewMem(1)
 	fault := vfs.NewFault(mem)
 	r := newRig(t, mem, fault)
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	defer func() { r.s.Close() }()
 	r.create()
 	for range 10 {
 		r.append(1, 2, 600, 0)
 	}
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	r.s.Close()
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	for _, ops := range []vfs.Op{vfs.OpList, vfs.OpStat, vfs.OpOpen, vfs.OpRead} {
 		rule := fault.Inject(vfs.Rule{Ops: ops, Err: syscall.EIO})
 		var read Read
@@ -424,9 +376,7 @@ func TestFlushEndsEarly(t *testing.T) {
 		paced += n
 		return stop
 	}
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	defer func() { r.s.Close() }()
 	r.create()
 	for range 10 {
@@ -451,9 +401,7 @@ func TestFlushEndsEarly(t *testing.T) {
 	if third.Partitions() != 1 {
 		t.Fatalf("the third flush covers %d partitions", third.Partitions())
 	}
-	if err := third.Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, third.Run(t.Context()))
 	third.Commit()
 	r.check(1000)
 	if used := r.opts.Budget.Used(); used != 0 {
@@ -465,28 +413,20 @@ func TestFlushEndsEarly(t *testing.T) {
 func TestNewerSpillVersionIsRefused(t *testing.T) {
 	mem := vfs.NewMem(1)
 	r := newRig(t, mem, mem)
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	r.create()
 	r.append(1, 1, 10, 0)
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	r.s.Close()
 	path := listFiles(t, mem, "/data/s1/r1/spill")[0]
 	sound, err := vfs.ReadFile(mem, path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for version, longer := range map[uint32]int{2: 0, 3: 0, 4: 8} { // 3 is one bit away from 1
 		b := slices.Insert(slices.Clone(sound), len(sound)-spillFooter, make([]byte, longer)...)
 		footer := b[len(b)-spillFooter:]
 		binary.BigEndian.PutUint32(footer[24:], version)
 		binary.BigEndian.PutUint32(footer[28:], crc32.Checksum(b[binary.BigEndian.Uint64(footer[8:]):len(b)-12], castagnoli))
-		if err := vfs.ReplaceFile(mem, path, b); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, vfs.ReplaceFile(mem, path, b))
 		err = r.open()
 		if newer, ok := errors.AsType[*VersionError](err); !ok || newer.Version != version || !strings.Contains(err.Error(), path) {
 			t.Fatal(version, err)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/wal/vfs"
 )
 
@@ -18,9 +20,7 @@ func TestFileCache(t *testing.T) {
 	opts.Files = NewFileCache(3)
 	c := opts.Files
 	s := mustOpen(t, opts)
-	if err := mem.MkdirAll("/data/s1/r1/p1"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, mem.MkdirAll("/data/s1/r1/p1"))
 	key := func(base int64) fileKey { return fileKey{store: s.id, partition: 1, base: base} }
 	for base := range int64(10) {
 		writeWhole(t, mem, s.path(key(base)), []byte{byte(base)})
@@ -28,9 +28,7 @@ func TestFileCache(t *testing.T) {
 	get := func(base int64) *cachedFile {
 		t.Helper()
 		e, err := c.acquire(s, key(base))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return e
 	}
 	readable := func(e *cachedFile) bool {
@@ -118,9 +116,7 @@ func TestEvictionsKeepTheBoundOfDescriptors(t *testing.T) {
 	r.opts.Files = NewFileCache(8)
 	r.opts.ChunkBytes = 64 << 10
 	r.opts.Budget = NewBudget(64 << 10)
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	defer func() { r.s.Close() }()
 	for range 40 {
 		r.create()
@@ -137,9 +133,7 @@ func TestEvictionsKeepTheBoundOfDescriptors(t *testing.T) {
 		t.Fatal("nothing was evicted")
 	}
 	r.check(1000)
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	r.check(1000)
 }
 
@@ -152,9 +146,7 @@ func TestSpillChainsAreBounded(t *testing.T) {
 		r.opts.Dir = fmt.Sprintf("/data%d", maxFiles)
 		r.opts.SpillBytes = 64 << 10
 		r.opts.MaxSpillFiles = maxFiles
-		if err := r.open(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, r.open())
 		r.create()
 		r.create()
 		for i := range 80 {
@@ -162,9 +154,7 @@ func TestSpillChainsAreBounded(t *testing.T) {
 			if i%20 == 0 {
 				r.append(2, 1, 30, 0)
 			}
-			if err := r.flush(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.flush())
 			if n := len(listFiles(t, mem, r.s.spillDir())); n > maxFiles+1 {
 				t.Fatalf("%d spill files after flush %d", n, i)
 			}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/wal/vfs"
 )
 
@@ -35,13 +37,9 @@ func TestPinKeepsFilesOfViews(t *testing.T) {
 	release, second := s.Pin(), s.Pin()
 	v, vs := l.View(), small.View()
 	wantSmall, err := readAll(vs, 0, 500)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	want, err := readAll(v, 0, 500)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if n := v.KnownBytes(); n != int64(len(want)) {
 		t.Fatalf("view of %d bytes says %d", len(want), n)
 	}
@@ -65,9 +63,7 @@ func TestPinKeepsFilesOfViews(t *testing.T) {
 	}
 	second()
 	names, err := mem.List(s.partitionDir(1))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if segs := l.View().files.segs; len(names) > 3*len(segs) {
 		t.Fatalf("%d files for %d segments after the last pin", len(names), len(segs))
 	}
@@ -105,12 +101,8 @@ func TestReplaceBeginsAnew(t *testing.T) {
 		fillLog(t, s, l, m, 30)
 		m.logStart = start + 4 // inside a batch
 		m.epochs = []EpochStart{{Epoch: 1, Start: start + 4}}
-		if err := l.Settle(m.durable(1)); err != nil {
-			t.Fatal(err)
-		}
-		if err := l.Load(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, l.Settle(m.durable(1)))
+		require.NoError(t, l.Load())
 		mustFlush(t, s)
 		checkLog(t, l, m, 500)
 		checkLog(t, other, mo, 500)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+	"github.com/stretchr/testify/require"
 
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
@@ -80,9 +81,7 @@ func formatCommand(t *testing.T, r *rig, d *datadriven.TestData) string {
 		var out strings.Builder
 		for _, path := range listFiles(t, r.mem, r.opts.Dir) {
 			info, err := r.mem.Stat(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			fmt.Fprintf(&out, "%s %d\n", strings.TrimPrefix(path, r.opts.Dir+"/"), info.Size)
 		}
 		return out.String()
@@ -122,9 +121,7 @@ func hexDump(b []byte) string {
 func layoutText(t *testing.T, l *Log) string {
 	v := l.View()
 	f, err := l.loadedFiles(v)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var out strings.Builder
 	fmt.Fprintf(&out, "log [%d, %d) files to %d, %d in memory\n", v.logStart, v.end, v.fileEnd, len(v.tail))
 	for _, seg := range f.segs {

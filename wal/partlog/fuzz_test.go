@@ -7,6 +7,8 @@ import (
 	"math"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
@@ -33,18 +35,14 @@ const fixtureStem = "/data/s1/r1/p1/00000000000000000000"
 func readWhole(t testing.TB, fsys vfs.FS, path string) []byte {
 	t.Helper()
 	b, err := readFile(fsys, path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return b
 }
 
 func writeWhole(t testing.TB, fsys vfs.FS, path string, b []byte) {
 	t.Helper()
 	f, err := fsys.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer f.Close()
 	if _, err := f.WriteAt(b, 0); err != nil {
 		t.Fatal(err)
@@ -143,9 +141,7 @@ func FuzzSegmentRecovery(f *testing.F) {
 		_, _, _, _, _ = l.View().MaxTimestamp()
 		_ = l.View().RetentionStart(1<<60, 1, 1)
 		b := testBatch(t, 1, 2000, 1, 'z')
-		if err := l.Append(b, end, 5); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, l.Append(b, end, 5))
 		mustFlush(t, s)
 		if again := serveAll(t, l.View(), m.bases); again < served {
 			t.Fatalf("%d batches served, %d after a flush", served, again)

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/internal/tier"
 	"chronik/protocol/batch"
 	"chronik/wal/invariant"
@@ -25,14 +27,10 @@ func testBatchOf(t fataler, opts batch.Options, n, valueBytes int, ts int64, fil
 	t.Helper()
 	b := batch.NewBuilder(opts)
 	for i := range n {
-		if err := b.Append(ts+int64(i), []byte{fill}, bytes.Repeat([]byte{fill}, valueBytes)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, b.Append(ts+int64(i), []byte{fill}, bytes.Repeat([]byte{fill}, valueBytes)))
 	}
 	out, err := b.Build()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return bytes.Clone(out)
 }
 
@@ -107,9 +105,7 @@ func testOptions(fsys vfs.FS) Options {
 func mustOpen(t testing.TB, opts Options, durable ...Durable) *Store {
 	t.Helper()
 	s, err := Open(opts, durable)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { s.Close() })
 	return s
 }
@@ -117,9 +113,7 @@ func mustOpen(t testing.TB, opts Options, durable ...Durable) *Store {
 func mustCreate(t fataler, s *Store, id uint64, logStart int64) *Log {
 	t.Helper()
 	l, err := s.Create(id, logStart)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return l
 }
 
@@ -145,9 +139,7 @@ func mustAppend(t fataler, l *Log, m *modelLog, b []byte, epoch int32) {
 		l.store.Lend(index, entry)
 		defer l.store.Lend(0, nil)
 	}
-	if err := l.AppendStable(b, base, epoch, m.end); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, l.AppendStable(b, base, epoch, m.end))
 	if !lent {
 		clear(entry)
 	}
@@ -156,9 +148,7 @@ func mustAppend(t fataler, l *Log, m *modelLog, b []byte, epoch int32) {
 func mustFlush(t fataler, s *Store) {
 	t.Helper()
 	f := s.BeginFlush()
-	if err := f.Run(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, f.Run(context.Background()))
 	f.Commit()
 }
 
@@ -277,6 +267,7 @@ func sampled(t testing.TB, n int) int { return tier.Pick(t, n, stride(n)) }
 
 // fataler is what checks need of *testing.T and *rapid.T.
 type fataler interface {
+	require.TestingT
 	Helper()
 	Fatal(args ...any)
 	Fatalf(format string, args ...any)

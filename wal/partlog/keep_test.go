@@ -44,9 +44,7 @@ const entryLogDir = "/data/wal"
 
 func newEntryLog(t fataler, mem *vfs.Mem, size int64) *entryLog {
 	t.Helper()
-	if err := vfs.MkdirAllDurable(mem, entryLogDir); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, vfs.MkdirAllDurable(mem, entryLogDir))
 	return &entryLog{t: t, mem: mem, size: size}
 }
 
@@ -60,9 +58,7 @@ func (l *entryLog) append(entry []byte) uint64 {
 	if _, err := l.f.WriteAt(entry, l.at); err != nil {
 		l.t.Fatal(err)
 	}
-	if err := l.f.Sync(); err != nil {
-		l.t.Fatal(err)
-	}
+	require.NoError(l.t, l.f.Sync())
 	l.at += int64(len(entry))
 	l.entries = append(l.entries, entryAt{path: l.f.Name(), end: l.at})
 	return uint64(len(l.entries))
@@ -77,9 +73,7 @@ func (l *entryLog) begin() {
 	if err == nil {
 		err = l.mem.SyncDir(entryLogDir)
 	}
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	require.NoError(l.t, err)
 	l.f, l.at = f, 0
 }
 
@@ -111,13 +105,9 @@ func (l *entryLog) Recycle(path string) bool {
 	l.seq++
 	l.recycled++
 	to := filepath.Join(entryLogDir, fmt.Sprintf("%d.wal", l.seq))
-	if err := l.mem.Rename(path, to); err != nil {
-		l.t.Fatal(err)
-	}
+	require.NoError(l.t, l.mem.Rename(path, to))
 	f, err := l.mem.OpenReadWrite(to)
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	require.NoError(l.t, err)
 	defer f.Close()
 	if _, err := f.WriteAt(bytes.Repeat([]byte{0xff}, int(info.Size)), 0); err != nil {
 		l.t.Fatal(err)
@@ -129,17 +119,11 @@ func (l *entryLog) Recycle(path string) bool {
 // checkpoint.
 func (l *entryLog) release() {
 	names, err := l.mem.List(entryLogDir)
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	require.NoError(l.t, err)
 	for _, name := range names {
-		if err := l.mem.Remove(filepath.Join(entryLogDir, name)); err != nil {
-			l.t.Fatal(err)
-		}
+		require.NoError(l.t, l.mem.Remove(filepath.Join(entryLogDir, name)))
 	}
-	if err := l.mem.SyncDir(entryLogDir); err != nil {
-		l.t.Fatal(err)
-	}
+	require.NoError(l.t, l.mem.SyncDir(entryLogDir))
 }
 
 // keepOptions are testOptions with a log of which nearly everything is kept.
@@ -186,9 +170,7 @@ func lendAll(t fataler, s *Store, log *entryLog, n int, models map[*Log]*modelLo
 			m := models[l]
 			base := m.end
 			m.append(b, 1)
-			if err := l.AppendStable(b, base, 1, m.end); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, l.AppendStable(b, base, 1, m.end))
 		}
 		s.Lend(0, nil)
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"chronik/protocol/batch"
@@ -89,9 +90,7 @@ func (r *rig) replay() {
 			if r.log != nil {
 				r.s.Lend(r.log.append(b), b)
 			}
-			if err := l.AppendStable(b, m.bases[i], b.LeaderEpoch(), b.NextOffset()); err != nil {
-				r.t.Fatal(err)
-			}
+			require.NoError(r.t, l.AppendStable(b, m.bases[i], b.LeaderEpoch(), b.NextOffset()))
 			r.s.Lend(0, nil)
 		}
 		l.AdvanceStart(m.logStart)
@@ -168,9 +167,7 @@ func (r *rig) checkTimes(id uint64, ts int64) {
 	var maxTs int64 = -1
 	for _, b := range m.batches {
 		for rec, err := range batch.Records(b) {
-			if err != nil {
-				r.t.Fatal(err)
-			}
+			require.NoError(r.t, err)
 			if rec.Offset < m.logStart {
 				continue
 			}
@@ -214,9 +211,7 @@ func (r *rig) checkRead(id uint64, offset int64, maxBytes int, minOne bool, maxO
 	next := offset
 	for len(want) > 0 {
 		b, rest, err := batch.Next(want)
-		if err != nil {
-			r.t.Fatal(err)
-		}
+		require.NoError(r.t, err)
 		next, want = b.NextOffset(), rest
 	}
 	more := len(m.read(next, 1, true, maxOffset)) > 0
@@ -238,9 +233,7 @@ func TestR10ModelRandom(t *testing.T) {
 		if rapid.Bool().Draw(rt, "keep log files") {
 			r.keepLog()
 		}
-		if err := r.open(); err != nil {
-			rt.Fatal(err)
-		}
+		require.NoError(rt, r.open())
 		defer func() { r.s.Close() }()
 		anyID := func() (uint64, bool) {
 			ids := r.ids()
@@ -250,9 +243,7 @@ func TestR10ModelRandom(t *testing.T) {
 			return rapid.SampledFrom(ids).Draw(rt, "id"), true
 		}
 		reopen := func() {
-			if err := r.open(); err != nil {
-				rt.Fatal(err)
-			}
+			require.NoError(rt, r.open())
 			if rapid.Bool().Draw(rt, "look before replay") {
 				r.checkCheckpoint()
 			}
@@ -289,9 +280,7 @@ func TestR10ModelRandom(t *testing.T) {
 				}
 			},
 			"flush": func(*rapid.T) {
-				if err := r.flush(); err != nil {
-					rt.Fatal(err)
-				}
+				require.NoError(rt, r.flush())
 				if used := r.opts.Budget.Used(); used != 0 {
 					rt.Fatalf("%d bytes of tail after a commit", used)
 				}
@@ -304,31 +293,23 @@ func TestR10ModelRandom(t *testing.T) {
 				}
 			},
 			"flush without checkpoint": func(*rapid.T) {
-				if err := r.s.BeginFlush().Run(context.Background()); err != nil {
-					rt.Fatal(err)
-				}
+				require.NoError(rt, r.s.BeginFlush().Run(context.Background()))
 			},
 			"crash": func(*rapid.T) {
 				state := cloneModels(r.live)
 				switch rapid.IntRange(0, 3).Draw(rt, "moment") {
 				case 0: // before any flush
 				case 1: // between Run and the checkpoint
-					if err := r.s.BeginFlush().Run(context.Background()); err != nil {
-						rt.Fatal(err)
-					}
+					require.NoError(rt, r.s.BeginFlush().Run(context.Background()))
 				case 2: // between the checkpoint and Commit
 					f := r.s.BeginFlush()
 					if id, ok := anyID(); ok {
 						r.append(id, 1, 100, 0)
 					}
-					if err := f.Run(context.Background()); err != nil {
-						rt.Fatal(err)
-					}
+					require.NoError(rt, f.Run(context.Background()))
 					r.ckpt = state
 				case 3: // right after Commit
-					if err := r.flush(); err != nil {
-						rt.Fatal(err)
-					}
+					require.NoError(rt, r.flush())
 				}
 				switch rapid.IntRange(0, 2).Draw(rt, "strength") {
 				case 0:

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/wal/vfs"
 )
 
@@ -96,9 +98,7 @@ func TestMissingSegmentIsDamage(t *testing.T) {
 	}
 	s.opts.Files.removeMatching(func(fileKey) bool { return true })
 	v := l.View()
-	if err := opts.FS.Remove(s.path(l.segmentKey(&v.files.segs[0]))); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, opts.FS.Remove(s.path(l.segmentKey(&v.files.segs[0]))))
 	var r Read
 	defer r.Release()
 	if err := v.Read(&r, 0, 1<<20, true, v.HighWatermark()); isCorruption(err) == nil {

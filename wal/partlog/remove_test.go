@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/internal/tier"
 	"chronik/wal/vfs"
 )
@@ -43,9 +45,7 @@ func TestRemovalWaitsForReadersOnce(t *testing.T) {
 	}})
 	l.AdvanceStart(segs[0].end)
 	f := s.BeginFlush()
-	if err := f.Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, f.Run(t.Context()))
 	removed := make(chan struct{})
 	go func() {
 		defer close(removed)

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/protocol/batch"
 	"chronik/wal/vfs"
 )
@@ -32,9 +34,7 @@ func repair(t *testing.T, l *Log, source Source) (mended int64) {
 	for range 4 {
 		known := l.Damage()
 		found, err := l.Verify(t.Context(), nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if found.Damage == nil {
 			if !l.Heal(known) {
 				t.Fatal("damage was found beside")
@@ -48,9 +48,7 @@ func repair(t *testing.T, l *Log, source Source) (mended int64) {
 		if errors.Is(err, ErrCompacted) {
 			n, err = l.Rebuild(t.Context(), found.Bad, source, nil)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		mended += n
 	}
 	t.Fatal("damage is still found")
@@ -62,24 +60,18 @@ func mendRig(t *testing.T, mem *vfs.Mem) *rig {
 	t.Helper()
 	r := newRig(t, mem, mem)
 	r.opts.SegmentBytes = 2048
-	if err := r.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.open())
 	r.create()
 	r.create()
 	for i := range 24 {
 		r.append(1, 2, 150+10*i, int32(i/12)-int32((i-1)/12))
 		r.append(2, 1, 20, 0)
 	}
-	if err := r.flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.flush())
 	for range 3 {
 		r.append(1, 2, 60, 0)
 		r.append(2, 1, 30, 1)
-		if err := r.flush(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, r.flush())
 	}
 	r.s.Close()
 	return r
@@ -91,9 +83,7 @@ func (r *rig) reopen(t *testing.T, mem *vfs.Mem) *rig {
 	c := newRig(t, mem, mem)
 	c.opts.SegmentBytes = r.opts.SegmentBytes
 	c.live, c.ckpt, c.nextID, c.clock = cloneModels(r.live), cloneModels(r.ckpt), r.nextID, r.clock
-	if err := c.open(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.open())
 	return c
 }
 
@@ -107,17 +97,13 @@ func TestMendedPartitionIsWhole(t *testing.T) {
 	mended, indexes := 0, 0
 	for i, path := range listFiles(t, mem, "/data") {
 		info, err := mem.Stat(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for j, hurt := range []func(fsys vfs.FS){
 			func(fsys vfs.FS) { flipBit(t, fsys, path, info.Size/2, i%8) },
 			func(fsys vfs.FS) { flipBit(t, fsys, path, info.Size/7, i%8) },
 			func(fsys vfs.FS) { writeWhole(t, fsys, path, readWhole(t, fsys, path)[:info.Size/3]) },
 			func(fsys vfs.FS) {
-				if err := fsys.Remove(path); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, fsys.Remove(path))
 			},
 		} {
 			c := mem.Clone()
@@ -126,9 +112,7 @@ func TestMendedPartitionIsWhole(t *testing.T) {
 			found := false
 			for _, id := range x.ids() {
 				v, err := x.s.Log(id).Verify(t.Context(), nil)
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 				indexes += v.Indexes
 				if v.Damage == nil {
 					continue
@@ -151,9 +135,7 @@ func TestMendedPartitionIsWhole(t *testing.T) {
 				for _, id := range x.ids() {
 					x.append(id, 2, 300, 0)
 				}
-				if err := x.flush(); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, x.flush())
 			}
 			x.check(1000)
 			x.s.Close()
@@ -193,9 +175,7 @@ func TestR10CrashWhileMending(t *testing.T) {
 				x := newRig(t, mem, fault)
 				x.opts.SegmentBytes = r.opts.SegmentBytes
 				x.live, x.ckpt, x.nextID, x.clock = cloneModels(r.live), cloneModels(r.ckpt), r.nextID, r.clock
-				if err := x.open(); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, x.open())
 				fault.CrashAt(k)
 				if found, err := x.s.Log(1).Verify(t.Context(), nil); err == nil {
 					x.s.Log(1).Repair(t.Context(), found.Bad, sourceOf(x.live[1]), nil)
@@ -328,15 +308,11 @@ func TestMendBesideEverything(t *testing.T) {
 		}()
 		for range 5 {
 			x.append(1, 2, 500, 0)
-			if err := x.flush(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, x.flush())
 		}
 		<-mended
 		close(stop)
-		if err := <-done; err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, <-done)
 		repair(t, l, sourceOf(x.live[1])) // a reader may have met an old file late
 		x.check(1000)
 		x.s.Close()
@@ -351,25 +327,19 @@ func TestMendBetweenCompactedAndWhole(t *testing.T) {
 		rng := rand.New(rand.NewPCG(uint64(seed), 3)) //nolint:gosec // a seeded test
 		mem := vfs.NewMem(1)
 		whole := newCleanRig(t, mem)
-		if err := whole.begin(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, whole.begin())
 		for i := range 3 {
 			whole.append(0, 0, false, keyValue{fmt.Sprint("gone", i), []byte("x")})
 			whole.fillKeys(14, 5)
 			whole.append(0, 0, false, keyValue{fmt.Sprint("gone", i), nil})
-			if err := whole.flush(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, whole.flush())
 		}
 		whole.s.Close()
 		open := func(mem *vfs.Mem) *cleanRig {
 			t.Helper()
 			r := newCleanRig(t, mem)
 			r.all, r.stables, r.ckpt, r.now = *whole.all.clone(), whole.stables, whole.ckpt, whole.now
-			if err := r.begin(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.begin())
 			return r
 		}
 		hurt := func(fsys vfs.FS) {
@@ -382,17 +352,13 @@ func TestMendBetweenCompactedAndWhole(t *testing.T) {
 		}
 		cleaned := vfs.NewMem(2)
 		a := newCleanRig(t, cleaned)
-		if err := a.begin(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, a.begin())
 		for i, b := range whole.all.batches {
 			a.add(b)
 			if i%9 > 0 && i < len(whole.all.batches)-1 {
 				continue
 			}
-			if err := a.flush(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, a.flush())
 			if _, err := a.clean(Cleaning{}); err != nil {
 				t.Fatal(err)
 			}
@@ -411,9 +377,7 @@ func TestMendBetweenCompactedAndWhole(t *testing.T) {
 			r.check()
 			for range 2 {
 				r.fillKeys(14, 5)
-				if err := r.flush(); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, r.flush())
 				if _, err := r.clean(Cleaning{}); err != nil {
 					t.Fatal(err)
 				}
@@ -421,9 +385,7 @@ func TestMendBetweenCompactedAndWhole(t *testing.T) {
 			}
 			r.s.Close()
 			victim.Crash()
-			if err := r.begin(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.begin())
 			r.check()
 			r.s.Close()
 		}
@@ -466,18 +428,14 @@ func TestMendedFromAnyStart(t *testing.T) {
 		trimmed := mem.Clone()
 		x := r.reopen(t, trimmed)
 		x.advance(1, start)
-		if err := x.flush(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, x.flush())
 		x.s.Close()
 		for _, path := range listFiles(t, trimmed, "/data/s1/r1/p1") {
 			if !strings.HasSuffix(path, logSuffix) {
 				continue
 			}
 			c := trimmed.Clone()
-			if err := c.Remove(path); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, c.Remove(path))
 			y := x.reopen(t, c)
 			repair(t, y.s.Log(1), sourceOf(y.live[1]))
 			y.check(1000)

@@ -110,12 +110,8 @@ func TestReplacedDamageDoesNotComeBack(t *testing.T) {
 	damageSpilled(t, disk, s)
 
 	l, err := s.Replace(1, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := l.AppendStable(m.batches[0], 0, 0, m.end); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, l.AppendStable(m.batches[0], 0, 0, m.end))
 	mustFlush(t, s)
 	checkLog(t, l, m, 1000)
 	s.Close()

@@ -4,6 +4,8 @@ import (
 	"math"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/wal/vfs"
 )
 
@@ -35,9 +37,7 @@ func TestBitInSpillDirectoryCostsNothing(t *testing.T) {
 	path := s.path(s.spillKey(1))
 	s.Close()
 	info, err := disk.Stat(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for at := info.Size - spillFooter - 5*spillEntryBytes; at < info.Size; at++ {
 		if version := at - (info.Size - spillFooter + 24); version >= 0 && version < 4 {
 			continue // refused, see TestNewerSpillVersionIsRefused
@@ -146,9 +146,7 @@ func TestLostSpillFileTakesOnlyItsBatches(t *testing.T) {
 		}
 		file := l.View().files.spill[lost].file
 		s.Close()
-		if err := disk.Remove(s.path(s.spillKey(file.seq))); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, disk.Remove(s.path(s.spillKey(file.seq))))
 		s = mustOpen(t, opts, m.durable(1))
 		l = s.Log(1)
 		names, err := disk.List(s.spillDir())

@@ -4,6 +4,8 @@ import (
 	"math"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/wal/vfs"
 )
 
@@ -20,9 +22,7 @@ func TestLostSpillFileSparesBatchAtLogStart(t *testing.T) {
 	}
 	lost := s.path(s.spillKey(2))
 	s.Close()
-	if err := disk.Remove(lost); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, disk.Remove(lost))
 	d := m.durable(1)
 	d.LogStart = 2
 	v := mustOpen(t, testOptions(disk), d).Log(1).View()

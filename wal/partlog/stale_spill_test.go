@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"chronik/wal/vfs"
 )
 
@@ -48,9 +50,7 @@ func TestCompactedSegmentMeetsOldExtents(t *testing.T) {
 				}
 				s = mustOpen(t, opts, durable...)
 				for id, m := range models {
-					if err := s.Log(id).Load(); err != nil {
-						t.Fatal(err)
-					}
+					require.NoError(t, s.Log(id).Load())
 					checkLog(t, s.Log(id), m, 4096)
 				}
 				checkLayouts(t, s)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
+	"github.com/stretchr/testify/require"
 
 	"chronik/wal/vfs"
 )
@@ -14,9 +15,7 @@ import (
 func counterValue(t testing.TB, c prometheus.Counter) float64 {
 	t.Helper()
 	var m dto.Metric
-	if err := c.Write(&m); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.Write(&m))
 	return m.GetCounter().GetValue()
 }
 
@@ -36,9 +35,7 @@ func TestOffsetForTimestamp(t *testing.T) {
 			mem := vfs.NewMem(1)
 			r := newRig(t, mem, mem)
 			r.opts.Budget = nil
-			if err := r.open(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.open())
 			defer func() { r.s.Close() }()
 			r.create()
 			check := func() {
@@ -51,22 +48,16 @@ func TestOffsetForTimestamp(t *testing.T) {
 			for i := range 40 {
 				mustAppend(t, r.s.Log(1), r.live[1], testBatch(t, 3, 90, at(i), 'x'), 0)
 				if i%9 == 8 {
-					if err := r.flush(); err != nil {
-						t.Fatal(err)
-					}
+					require.NoError(t, r.flush())
 				}
 				if i == 25 {
 					r.advance(1, 31)
 				}
 			}
 			check()
-			if err := r.flush(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.flush())
 			r.s.Close()
-			if err := r.open(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.open())
 			check()
 			r.advance(1, r.live[1].end)
 			check()

@@ -64,12 +64,24 @@ func TestConformance(t *testing.T) {
 
 func writeFile(t *testing.T, fsys FS, name, content string) {
 	t.Helper()
-	f, err := fsys.Create(name)
-	require.NoError(t, err)
+	f := mustCreate(t, fsys, name)
 	n, err := f.WriteAt([]byte(content), 0)
 	require.NoError(t, err)
 	require.Equal(t, len(content), n)
 	require.NoError(t, f.Close())
+}
+
+func mustCreate(t *testing.T, fsys FS, name string) File {
+	t.Helper()
+	f, err := fsys.Create(name)
+	require.NoError(t, err)
+	return f
+}
+
+func mustWriteAt(t *testing.T, f File, content string, offset int64) {
+	t.Helper()
+	_, err := f.WriteAt([]byte(content), offset)
+	require.NoError(t, err)
 }
 
 func readFile(t *testing.T, fsys FS, name string) string {
@@ -97,12 +109,10 @@ func testCreate(t *testing.T, fsys FS, root string) {
 	name := filepath.Join(root, "a")
 	writeFile(t, fsys, name, "hello")
 	require.Equal(t, "hello", readFile(t, fsys, name))
-	f, err := fsys.Create(name)
-	require.NoError(t, err)
+	f := mustCreate(t, fsys, name)
 	require.Equal(t, name, f.Name())
 	require.Empty(t, readAll(t, f))
-	_, err = f.WriteAt([]byte("x"), 3)
-	require.NoError(t, err)
+	mustWriteAt(t, f, "x", 3)
 	require.Equal(t, "\x00\x00\x00x", readAll(t, f), "a created file can be read; the hole is zeros")
 	require.NoError(t, f.Close())
 }
@@ -112,8 +122,7 @@ func testOpenKeeps(t *testing.T, fsys FS, root string) {
 	writeFile(t, fsys, name, "hello")
 	f, err := fsys.OpenReadWrite(name)
 	require.NoError(t, err)
-	_, err = f.WriteAt([]byte("J"), 0)
-	require.NoError(t, err)
+	mustWriteAt(t, f, "J", 0)
 	require.NoError(t, f.Close())
 	require.Equal(t, "Jello", readFile(t, fsys, name))
 }
@@ -180,12 +189,11 @@ func testReadOnly(t *testing.T, fsys FS, root string) {
 }
 
 func testClosedHandle(t *testing.T, fsys FS, root string) {
-	f, err := fsys.Create(filepath.Join(root, "a"))
-	require.NoError(t, err)
+	f := mustCreate(t, fsys, filepath.Join(root, "a"))
 	require.NoError(t, f.Close())
 	require.ErrorIs(t, f.Close(), fs.ErrClosed)
 	require.ErrorIs(t, f.Sync(), fs.ErrClosed)
-	_, err = f.WriteAt([]byte("x"), 0)
+	_, err := f.WriteAt([]byte("x"), 0)
 	require.ErrorIs(t, err, fs.ErrClosed)
 	_, err = f.WritevAt([][]byte{[]byte("x"), []byte("y")}, 0)
 	require.ErrorIs(t, err, fs.ErrClosed)
@@ -196,8 +204,7 @@ func testClosedHandle(t *testing.T, fsys FS, root string) {
 
 // More buffers than one system call takes, empty ones among them.
 func testWritev(t *testing.T, fsys FS, root string) {
-	f, err := fsys.Create(filepath.Join(root, "a"))
-	require.NoError(t, err)
+	f := mustCreate(t, fsys, filepath.Join(root, "a"))
 	defer f.Close()
 	var bufs [][]byte
 	var want []byte
@@ -222,10 +229,9 @@ func testWritev(t *testing.T, fsys FS, root string) {
 }
 
 func testTruncate(t *testing.T, fsys FS, root string) {
-	f, err := fsys.Create(filepath.Join(root, "a"))
-	require.NoError(t, err)
+	f := mustCreate(t, fsys, filepath.Join(root, "a"))
 	defer f.Close()
-	_, err = f.WriteAt(bytes.Repeat([]byte("x"), 10_000), 0)
+	_, err := f.WriteAt(bytes.Repeat([]byte("x"), 10_000), 0)
 	require.NoError(t, err)
 	require.NoError(t, f.Truncate(5000))
 	require.NoError(t, f.Truncate(9000))
@@ -236,11 +242,9 @@ func testTruncate(t *testing.T, fsys FS, root string) {
 }
 
 func testPreallocate(t *testing.T, fsys FS, root string) {
-	f, err := fsys.Create(filepath.Join(root, "a"))
-	require.NoError(t, err)
+	f := mustCreate(t, fsys, filepath.Join(root, "a"))
 	defer f.Close()
-	_, err = f.WriteAt([]byte("abc"), 0)
-	require.NoError(t, err)
+	mustWriteAt(t, f, "abc", 0)
 	require.NoError(t, f.Preallocate(10_000))
 	require.Equal(t, "abc"+string(make([]byte, 9997)), readAll(t, f))
 	require.NoError(t, f.Preallocate(10), "a longer file keeps its length")
@@ -347,21 +351,17 @@ func testLock(t *testing.T, fsys FS, root string) {
 
 func testUnlinked(t *testing.T, fsys FS, root string) {
 	name := filepath.Join(root, "a")
-	f, err := fsys.Create(name)
-	require.NoError(t, err)
+	f := mustCreate(t, fsys, name)
 	require.NoError(t, fsys.Remove(name))
-	_, err = f.WriteAt([]byte("still here"), 0)
-	require.NoError(t, err)
+	mustWriteAt(t, f, "still here", 0)
 	require.Equal(t, "still here", readAll(t, f))
 	require.NoError(t, f.Close())
 }
 
 func testSyncUsage(t *testing.T, fsys FS, root string) {
-	f, err := fsys.Create(filepath.Join(root, "a"))
-	require.NoError(t, err)
+	f := mustCreate(t, fsys, filepath.Join(root, "a"))
 	defer f.Close()
-	_, err = f.WriteAt([]byte("x"), 0)
-	require.NoError(t, err)
+	mustWriteAt(t, f, "x", 0)
 	require.NoError(t, f.Sync())
 	require.NoError(t, fsys.SyncDir(root))
 	usage, err := fsys.DiskUsage(root)

@@ -14,10 +14,9 @@ import (
 func TestFullDiskHasTwoErrors(t *testing.T) {
 	t.Parallel()
 	mem := NewMem(1)
-	f, err := mem.Create("/f")
-	require.NoError(t, err)
+	f := mustCreate(t, mem, "/f")
 	mem.SetCapacity(1)
-	_, err = f.WriteAt(make([]byte, 1<<20), 0)
+	_, err := f.WriteAt(make([]byte, 1<<20), 0)
 	require.True(t, IsFull(err), "%v", err)
 	require.True(t, IsFull(fmt.Errorf("write: %w", errors.Join(syscall.EDQUOT, f.Close()))))
 	require.False(t, IsFull(syscall.EIO))

@@ -46,10 +46,8 @@ func tree(t require.TestingT, fsys FS, dir string) string {
 
 func syncedFile(t *testing.T, m *Mem, name, content string) File {
 	t.Helper()
-	f, err := m.Create(name)
-	require.NoError(t, err)
-	_, err = f.WriteAt([]byte(content), 0)
-	require.NoError(t, err)
+	f := mustCreate(t, m, name)
+	mustWriteAt(t, f, content, 0)
 	require.NoError(t, f.Sync())
 	return f
 }
@@ -58,8 +56,7 @@ func TestMemCrashLosesWhatWasNotSynced(t *testing.T) {
 	m := NewMem(1)
 	f := syncedFile(t, m, "/a", "kept")
 	require.NoError(t, m.SyncDir("/"))
-	_, err := f.WriteAt([]byte("lost, all of it"), 0)
-	require.NoError(t, err)
+	mustWriteAt(t, f, "lost, all of it", 0)
 	syncedFile(t, m, "/b", "its name was not synced")
 	m.Crash()
 	require.Equal(t, "/a=kept\n", tree(t, m, "/"))
@@ -67,10 +64,8 @@ func TestMemCrashLosesWhatWasNotSynced(t *testing.T) {
 
 func TestMemCrashLeavesEmptyFileIfOnlyTheNameWasSynced(t *testing.T) {
 	m := NewMem(1)
-	f, err := m.Create("/a")
-	require.NoError(t, err)
-	_, err = f.WriteAt([]byte("never synced"), 0)
-	require.NoError(t, err)
+	f := mustCreate(t, m, "/a")
+	mustWriteAt(t, f, "never synced", 0)
 	require.NoError(t, m.SyncDir("/"))
 	m.Crash()
 	require.Equal(t, "/a=\n", tree(t, m, "/"))
@@ -178,13 +173,11 @@ func TestMemHandlesAndLocksEndWithTheCrash(t *testing.T) {
 func TestMemKillEndsHandlesAndLosesNothing(t *testing.T) {
 	m := NewMem(1)
 	m.SetCapacity(2 * pageBytes)
-	f, err := m.Create("/a")
-	require.NoError(t, err)
-	_, err = f.WriteAt([]byte("cached"), 0)
-	require.NoError(t, err)
+	f := mustCreate(t, m, "/a")
+	mustWriteAt(t, f, "cached", 0)
 	unlinked := syncedFile(t, m, "/b", "no name")
 	require.NoError(t, m.Remove("/b"))
-	_, err = m.Lock("/LOCK")
+	_, err := m.Lock("/LOCK")
 	require.NoError(t, err)
 	m.Kill()
 	require.ErrorIs(t, f.Sync(), ErrCrashed)
@@ -202,11 +195,9 @@ func TestMemKillEndsHandlesAndLosesNothing(t *testing.T) {
 func TestMemCapacity(t *testing.T) {
 	m := NewMem(1)
 	m.SetCapacity(4 * pageBytes)
-	a, err := m.Create("/a")
-	require.NoError(t, err)
+	a := mustCreate(t, m, "/a")
 	require.NoError(t, a.Preallocate(2*pageBytes))
-	b, err := m.Create("/b")
-	require.NoError(t, err)
+	b := mustCreate(t, m, "/b")
 	n, err := b.WriteAt(make([]byte, 3*pageBytes), 10)
 	require.ErrorIs(t, err, syscall.ENOSPC)
 	require.Equal(t, 2*pageBytes-10, n, "what fits is written")

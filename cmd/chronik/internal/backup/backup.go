@@ -101,15 +101,9 @@ func (f *backupFlags) runList(cmd *cobra.Command, dir string) error {
 	if err != nil {
 		return err
 	}
-	if f.JSON {
-		return cli.PrintJSON(cmd.OutOrStdout(), all)
-	}
-	w := cli.NewTable(cmd.OutOrStdout(), "backup", "topics", "groups", "records", "bytes")
-	for _, s := range all {
-		w.AppendRow(table.Row{s.Name, s.Topics, s.Groups, s.Records, cli.BytesText(s.Bytes)})
-	}
-	w.Render()
-	return nil
+	return cli.PrintList(cmd, f.JSON, all, []string{"backup", "topics", "groups", "records", "bytes"}, func(s engine.Summary) table.Row {
+		return table.Row{s.Name, s.Topics, s.Groups, s.Records, cli.BytesText(s.Bytes)}
+	})
 }
 
 func (f *backupFlags) runCheck(cmd *cobra.Command, dir string) error {

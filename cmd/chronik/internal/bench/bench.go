@@ -267,12 +267,12 @@ func softwareOf(ctx context.Context, binary string) string {
 
 func (f *benchFlags) print(out io.Writer, r *report.Report) error {
 	if f.out != "" {
-		if err := writeFile(f.out, func(w io.Writer) error { return cli.PrintJSON(w, r) }); err != nil {
+		if err := cli.WriteFile(f.out, func(w io.Writer) error { return cli.PrintJSON(w, r) }); err != nil {
 			return err
 		}
 	}
 	if f.html != "" {
-		if err := writeFile(f.html, func(w io.Writer) error { return report.HTML(w, []*report.Report{r}) }); err != nil {
+		if err := cli.WriteFile(f.html, func(w io.Writer) error { return report.HTML(w, []*report.Report{r}) }); err != nil {
 			return err
 		}
 	}
@@ -297,14 +297,6 @@ func printBench(out io.Writer, r *report.Report) {
 	for _, s := range r.Remarks() {
 		text.Fprintf(out, "%s\n", s)
 	}
-}
-
-func writeFile(path string, write func(io.Writer) error) error {
-	file, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(write(file), file.Close())
 }
 
 // benchProgress shows one updating status line on a terminal, and nothing elsewhere.
@@ -382,7 +374,7 @@ self-contained page that compares them in plots.`,
 			if html == "" {
 				return nil
 			}
-			return writeFile(html, func(w io.Writer) error { return report.HTML(w, all) })
+			return cli.WriteFile(html, func(w io.Writer) error { return report.HTML(w, all) })
 		},
 	}
 	cmd.Flags().StringVar(&html, "html", "", "write an HTML page with plots to this `file`")

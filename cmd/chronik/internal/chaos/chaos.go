@@ -3,6 +3,7 @@
 package chaos
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
@@ -125,11 +126,7 @@ func newChaosList() *cobra.Command {
 			if err := f.Get(cmd.Context(), "/api/v1/chaos", &s); err != nil {
 				return err
 			}
-			if f.JSON {
-				return cli.PrintJSON(cmd.OutOrStdout(), cli.OrEmpty(s.Active))
-			}
-			printFaults(cmd.OutOrStdout(), s.Active)
-			return nil
+			return cli.Print(cmd, f.JSON, cli.OrEmpty(s.Active), func(out io.Writer) { printFaults(out, s.Active) })
 		},
 	}
 	f.Add(cmd, "print the faults as JSON")
@@ -214,10 +211,7 @@ func printFaults(out io.Writer, faults []chaos.Fault) {
 	}
 	w := cli.NewTable(out, "id", "target", "fault", "state", "triggered", "seed", "matches")
 	for _, f := range faults {
-		state := f.Ended
-		if state == "" {
-			state = "until " + f.Until.Local().Format(time.TimeOnly)
-		}
+		state := cmp.Or(f.Ended, "until "+f.Until.Local().Format(time.TimeOnly))
 		w.AppendRow(table.Row{f.ID, f.Target, f.Fault, state, f.Injected, f.Seed, hitsText(f.Hits)})
 	}
 	w.Render()
@@ -226,11 +220,8 @@ func printFaults(out io.Writer, faults []chaos.Fault) {
 // hitsText lists the first few matches of a fault's target.
 func hitsText(hits []string) string {
 	const most = 3
-	if len(hits) == 0 {
-		return "-"
-	}
 	if len(hits) > most {
 		return fmt.Sprintf("%s and %d more", strings.Join(hits[:most], ", "), len(hits)-most)
 	}
-	return strings.Join(hits, ", ")
+	return cli.OrNone(strings.Join(hits, ", "))
 }

@@ -104,13 +104,8 @@ func (f *runFlags) options(name string, s *scenario.Scenario, log io.Writer) (ex
 	if f.upgradeFrom != "" {
 		command = append(command, "--upgrade-from", f.upgradeFrom)
 	}
-	for _, list := range []struct {
-		flag   string
-		values []string
-	}{{"bootstrap", f.bootstrap}, {"admin", f.admin}} {
-		if len(list.values) > 0 {
-			command = append(command, "--"+list.flag, strings.Join(list.values, ","))
-		}
+	if len(f.bootstrap) > 0 {
+		command = append(command, "--bootstrap", cli.Joined(f.bootstrap), "--admin", cli.Joined(f.admin))
 	}
 	began := time.Now()
 	return experiment.Options{
@@ -252,11 +247,7 @@ func (f *runFlags) write(r *report.Report) error {
 		return err
 	}
 	for name, write := range map[string]func(io.Writer) error{"report.html": r.HTML, "report.json": r.JSON} {
-		file, err := os.Create(filepath.Join(dir, name))
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(write(file), file.Close()); err != nil {
+		if err := cli.WriteFile(filepath.Join(dir, name), write); err != nil {
 			return err
 		}
 	}
@@ -304,15 +295,9 @@ not a node ID.
 			if source {
 				return nil
 			}
-			if asJSON {
-				return cli.PrintJSON(out, all)
-			}
-			w := cli.NewTable(out, "scenario", "nodes", "duration", "description")
-			for _, s := range all {
-				w.AppendRow(table.Row{s.Name, s.Nodes, time.Duration(s.Duration), strings.TrimSpace(s.Breaks)})
-			}
-			w.Render()
-			return nil
+			return cli.PrintList(cmd, asJSON, all, []string{"scenario", "nodes", "duration", "description"}, func(s *scenario.Scenario) table.Row {
+				return table.Row{s.Name, s.Nodes, time.Duration(s.Duration), strings.TrimSpace(s.Breaks)}
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the scenarios as JSON")

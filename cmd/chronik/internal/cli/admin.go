@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"os"
 	"strconv"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -171,14 +170,7 @@ func (f *AdminFlags) do(ctx context.Context, method, path string, body []byte, o
 
 // unreachable explains why a node did not respond.
 func (f *AdminFlags) unreachable(addr string, wait time.Duration, err error) error {
-	var errno syscall.Errno
-	switch {
-	case errors.As(err, &errno):
-		err = errno
-	case errors.Is(err, context.DeadlineExceeded):
-		err = fmt.Errorf("no response within %v", wait)
-	}
-	return UnreachableError{fmt.Errorf("no node responds at %s: %w; check that it is running, and check %s", addr, err, f.Access.source(adminAPI))}
+	return UnreachableError{fmt.Errorf("no node responds at %s: %w; check that it is running, and check %s", addr, rootCause(err, wait), f.Access.source(adminAPI))}
 }
 
 // TransferProgress describes the running replica snapshots and partition moves. It returns "" if

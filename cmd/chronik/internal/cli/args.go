@@ -52,6 +52,23 @@ func SomeArgs(what string) cobra.PositionalArgs {
 	}
 }
 
+// CountGiven returns how many of some alternative flags are given.
+func CountGiven(given ...bool) (n int) {
+	for _, g := range given {
+		if g {
+			n++
+		}
+	}
+	return n
+}
+
+// Parent completes and returns a command that only has subcommands.
+func Parent(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
+	cmd.Args, cmd.RunE = NoSubcommand, NeedSubcommand
+	cmd.AddCommand(subcommands...)
+	return cmd
+}
+
 // NoSubcommand rejects an unknown subcommand and suggests a similar one.
 func NoSubcommand(cmd *cobra.Command, a []string) error {
 	if len(a) == 0 {

@@ -88,3 +88,6 @@ func Denied(err error, needs ...need) error {
 	}
 	return err
 }
+
+// RequestError explains the error of a Kafka request that needs these permissions.
+func RequestError(err error, needs ...need) error { return KafkaError(Denied(err, needs...), "") }

@@ -1,10 +1,13 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
 	"strings"
+	"syscall"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -98,4 +101,15 @@ func StorageFailure(err error) error {
 		err = fmt.Errorf("%w; on a single node, run 'chronik doctor repair --data-dir DIRECTORY', which keeps the other shards; %s", err, rejoin)
 	}
 	return &ExitError{broker.ExitStorage, fmt.Errorf("storage failure: %w", err)}
+}
+
+// rootCause reduces a connection failure to its system error, or to the timeout that expired.
+func rootCause(err error, timeout time.Duration) error {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
+		return errno
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("no response within %v", timeout)
+	}
+	return err
 }

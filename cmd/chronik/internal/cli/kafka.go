@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,7 +14,6 @@ import (
 
 	"chronik/actors/runtime"
 	"chronik/cmd/chronik/internal/access"
-	"chronik/protocol/text"
 )
 
 // Defaults for Kafka connections.
@@ -129,14 +127,7 @@ func firstToRespond(ctx context.Context, seeds []string, opts []kgo.Opt) (string
 // WithAdmin calls fn with a client for administrative requests and a context
 // that bounds them.
 func (f *ClientFlags) WithAdmin(cmd *cobra.Command, fn func(context.Context, *kadm.Client) error) error {
-	ctx, cancel := context.WithTimeout(cmd.Context(), commandTimeout)
-	defer cancel()
-	c, err := f.Connect(ctx, kgo.RequestTimeoutOverhead(hangTimeout))
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	return fn(ctx, kadm.NewClient(c))
+	return f.WithClient(cmd, func(ctx context.Context, c *kgo.Client) error { return fn(ctx, kadm.NewClient(c)) })
 }
 
 // RetryDial repeats a request that failed to connect, because metadata lists a dead broker for some
@@ -165,32 +156,12 @@ func (f *ClientFlags) WithClient(cmd *cobra.Command, fn func(context.Context, *k
 	return fn(ctx, c)
 }
 
-// PrintDeleted prints the names of deleted objects.
-func (f *ClientFlags) PrintDeleted(cmd *cobra.Command, kind string, names []string) error {
-	if f.JSON {
-		return PrintJSON(cmd.OutOrStdout(), map[string]any{"deleted": names})
-	}
-	for _, name := range names {
-		if _, err := text.Fprintf(cmd.OutOrStdout(), "deleted %s %s\n", kind, name); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // Unreachable explains why no broker responded.
 func (f *ClientFlags) Unreachable(bootstrap string, err error) error {
 	if why := f.Access.refusal(err); why != "" {
 		return fmt.Errorf("cannot connect to a broker at %s: %s", bootstrap, why)
 	}
-	var errno syscall.Errno
-	switch {
-	case errors.As(err, &errno):
-		err = errno
-	case errors.Is(err, context.DeadlineExceeded):
-		err = fmt.Errorf("no response within %v", ConnectTimeout)
-	}
-	return fmt.Errorf("no broker can be reached at %s: %w; check that it is running, and check %s", bootstrap, err, f.Access.source(kafkaAPI))
+	return fmt.Errorf("no broker can be reached at %s: %w; check that it is running, and check %s", bootstrap, rootCause(err, ConnectTimeout), f.Access.source(kafkaAPI))
 }
 
 // WithTransactionClient is WithClient for commands that need transactions.

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -15,6 +17,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	pretty "github.com/jedib0t/go-pretty/v6/text"
 	"github.com/mattn/go-isatty"
+	"github.com/spf13/cobra"
 
 	"chronik/protocol/text"
 )
@@ -33,6 +36,44 @@ func PrintJSON(out io.Writer, v any) error {
 	enc := NewEncoder(out)
 	enc.SetIndent("", "  ")
 	return enc.Encode(v)
+}
+
+// Print prints a command's result: v as JSON, or else what asText writes.
+func Print(cmd *cobra.Command, asJSON bool, v any, asText func(io.Writer)) error {
+	if asJSON {
+		return PrintJSON(cmd.OutOrStdout(), v)
+	}
+	asText(cmd.OutOrStdout())
+	return nil
+}
+
+// Printf prints a command's result: v as JSON, or else the formatted text.
+func Printf(cmd *cobra.Command, asJSON bool, v any, format string, a ...any) error {
+	if asJSON {
+		return PrintJSON(cmd.OutOrStdout(), v)
+	}
+	_, err := text.Fprintf(cmd.OutOrStdout(), format, a...)
+	return err
+}
+
+// PrintList prints items as JSON, or else as a table with one row each.
+func PrintList[T any](cmd *cobra.Command, asJSON bool, items []T, header []string, row func(T) table.Row) error {
+	return Print(cmd, asJSON, items, func(out io.Writer) {
+		w := NewTable(out, header...)
+		for _, item := range items {
+			w.AppendRow(row(item))
+		}
+		w.Render()
+	})
+}
+
+// WriteFile creates a file with the content that write produces.
+func WriteFile(path string, write func(io.Writer) error) error {
+	file, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(write(file), file.Close())
 }
 
 // NewEncoder returns an encoder that prints one JSON value per line and leaves
@@ -128,17 +169,11 @@ func TimestampOf(milli int64) *string {
 	if milli < 0 {
 		return nil
 	}
-	s := time.UnixMilli(milli).UTC().Format(timestampLayout)
-	return &s
+	return new(time.UnixMilli(milli).UTC().Format(timestampLayout))
 }
 
 // OrNone returns s, or a dash for a table if s is empty.
-func OrNone(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
-}
+func OrNone(s string) string { return cmp.Or(s, "-") }
 
 // NoTimestamp marks a record without a timestamp.
 var NoTimestamp = time.UnixMilli(-1)

@@ -19,7 +19,7 @@ import (
 func TopicDetail(ctx context.Context, a *kadm.Client, name string) (kadm.TopicDetail, error) {
 	topics, err := a.ListTopics(ctx, name)
 	if err != nil {
-		return kadm.TopicDetail{}, KafkaError(Denied(err, OnTopic(ToDescribe, name)), "")
+		return kadm.TopicDetail{}, RequestError(err, OnTopic(ToDescribe, name))
 	}
 	t := topics[name]
 	if t.Err != nil {
@@ -43,7 +43,7 @@ func Listed(offsets kadm.ListedOffsets, topic string, partition int32) (int64, e
 	if !ok {
 		return 0, errors.New("the broker's response has no offset for the partition")
 	}
-	return o.Offset, KafkaError(Denied(o.Err, OnTopic(ToRead, topic)), "")
+	return o.Offset, RequestError(o.Err, OnTopic(ToRead, topic))
 }
 
 // TopicPartitions are assigned partitions in JSON output.

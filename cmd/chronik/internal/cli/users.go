@@ -22,7 +22,7 @@ type UserInfo struct {
 func UsersOf(ctx context.Context, a *kadm.Client, names ...string) ([]UserInfo, error) {
 	all, err := RetryDial(ctx, func() (kadm.DescribedUserSCRAMs, error) { return a.DescribeUserSCRAMs(ctx, names...) })
 	if err != nil {
-		return nil, KafkaError(Denied(err, OnCluster(ToDescribe)), "")
+		return nil, RequestError(err, OnCluster(ToDescribe))
 	}
 	infos := []UserInfo{}
 	for _, u := range all.Sorted() {

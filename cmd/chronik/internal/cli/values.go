@@ -123,6 +123,16 @@ func Addresses(list, defaultPort string) ([]string, error) {
 	return all, nil
 }
 
+// Hosts returns the hosts of those addresses that have the form HOST:PORT.
+func Hosts(addrs []string) (hosts []string) {
+	for _, addr := range addrs {
+		if host, _, err := net.SplitHostPort(addr); err == nil {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
+}
+
 // Joined joins a list with commas.
 func Joined(list []string) string { return strings.Join(list, ",") }
 

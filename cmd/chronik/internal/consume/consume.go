@@ -89,22 +89,10 @@ key_encoding or value_encoding with the value "base64".
 
 // check rejects contradictory flags.
 func (f *consumeFlags) check(cmd *cobra.Command) error {
-	starts := 0
-	for _, given := range []bool{f.FromBeginning, f.HasOffset, f.FromTime != ""} {
-		if given {
-			starts++
-		}
-	}
-	ends := 0
-	for _, given := range []bool{f.untilEnd, f.hasUntilOffset, f.untilTime != ""} {
-		if given {
-			ends++
-		}
-	}
 	switch {
-	case ends > 1:
+	case cli.CountGiven(f.untilEnd, f.hasUntilOffset, f.untilTime != "") > 1:
 		return cli.Usagef("only one of --until-end, --until-offset and --until-time can be given")
-	case starts > 1:
+	case cli.CountGiven(f.FromBeginning, f.HasOffset, f.FromTime != "") > 1:
 		return cli.Usagef("only one of --from-beginning, --offset and --from-time can be given")
 	case f.group != "" && (f.HasOffset || len(f.partitions) > 0):
 		return cli.Usagef("--group cannot be used with --offset or --partition: the group's assignment and offsets apply")

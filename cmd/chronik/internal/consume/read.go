@@ -132,7 +132,7 @@ func (r *reader) leave(ctx context.Context, c *kgo.Client, stopClient func()) er
 	defer cancel()
 	c.AllowRebalance()
 	if err := c.CommitMarkedOffsets(ctx); err != nil {
-		return fmt.Errorf("committing the offsets of group %q: %w", r.flags.group, cli.KafkaError(cli.Denied(err, cli.OnGroup(cli.ToRead, r.flags.group), cli.OnTopic(cli.ToRead)), ""))
+		return fmt.Errorf("committing the offsets of group %q: %w", r.flags.group, cli.RequestError(err, cli.OnGroup(cli.ToRead, r.flags.group), cli.OnTopic(cli.ToRead)))
 	}
 	soon, stop := context.WithTimeout(ctx, leaveWait)
 	defer stop()
@@ -143,7 +143,7 @@ func (r *reader) leave(ctx context.Context, c *kgo.Client, stopClient func()) er
 		err = r.leaveForming(ctx, id)
 	}
 	if err != nil {
-		return fmt.Errorf("leaving group %q: %w", r.flags.group, cli.KafkaError(cli.Denied(err, cli.OnGroup(cli.ToRead, r.flags.group)), ""))
+		return fmt.Errorf("leaving group %q: %w", r.flags.group, cli.RequestError(err, cli.OnGroup(cli.ToRead, r.flags.group)))
 	}
 	return nil
 }
@@ -198,7 +198,7 @@ func (r *reader) readCommits(ctx context.Context, a *kadm.Client) error {
 	r.mu.Unlock()
 	commits, err := cli.RetryDial(ctx, func() (kadm.OffsetResponses, error) { return a.FetchOffsetsForTopics(ctx, r.flags.group, topics...) })
 	if err != nil {
-		return fmt.Errorf("reading the offsets of group %q: %w", r.flags.group, cli.KafkaError(cli.Denied(err, cli.OnGroup(cli.ToRead, r.flags.group), cli.OnTopic(cli.ToRead, topics...)), ""))
+		return fmt.Errorf("reading the offsets of group %q: %w", r.flags.group, cli.RequestError(err, cli.OnGroup(cli.ToRead, r.flags.group), cli.OnTopic(cli.ToRead, topics...)))
 	}
 	for p := range committed {
 		// Ignore an offset below the log start, or the member would wait indefinitely for deleted
@@ -301,7 +301,7 @@ func (r *reader) poll(ctx context.Context, c *kgo.Client) error {
 			if errors.Is(e.Err, context.Canceled) {
 				return e.Err
 			}
-			return fmt.Errorf("%s-%d: %w", e.Topic, e.Partition, cli.KafkaError(cli.Denied(e.Err, cli.OnGroup(cli.ToRead, r.flags.group), cli.OnTopic(cli.ToRead, e.Topic)), ""))
+			return fmt.Errorf("%s-%d: %w", e.Topic, e.Partition, cli.RequestError(e.Err, cli.OnGroup(cli.ToRead, r.flags.group), cli.OnTopic(cli.ToRead, e.Topic)))
 		}
 		c.AllowRebalance()
 	}

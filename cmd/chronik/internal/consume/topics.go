@@ -76,7 +76,7 @@ func (c topicChoice) find(ctx context.Context, a *kadm.Client) (found []string, 
 	}
 	topics, err := a.ListTopicsWithInternal(ctx, asked...)
 	if err != nil {
-		return nil, c, cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToRead, asked...)), "")
+		return nil, c, cli.RequestError(err, cli.OnTopic(cli.ToRead, asked...))
 	}
 	for _, name := range c.names {
 		switch t, listed := topics[name]; {
@@ -179,9 +179,6 @@ func (r *reader) findLate(ctx context.Context, a *kadm.Client) (late []string, e
 // ignoreRetriable returns nil for temporary errors, such as those of a new topic without leaders.
 func ignoreRetriable(err error) error {
 	if kerr.IsRetriable(err) || errors.Is(err, context.DeadlineExceeded) {
-		return nil
-	}
-	if code, ok := errors.AsType[*kerr.Error](err); ok && code.Retriable {
 		return nil
 	}
 	return err

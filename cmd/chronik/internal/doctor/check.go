@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -115,10 +116,7 @@ func (f *doctorFlags) watchCheckups(cmd *cobra.Command) error {
 		shown = page.String()
 		return time.Now().Format(time.TimeOnly) + " " + shown, nil
 	})
-	if err == nil {
-		err = wrong
-	}
-	return err
+	return cmp.Or(err, wrong)
 }
 
 // answer is the result of querying one address.

@@ -22,19 +22,22 @@ import (
 
 // Command returns the doctor command.
 func Command() *cobra.Command {
-	cmd := &cobra.Command{
+	return cli.Parent(&cobra.Command{
 		Use: "doctor", Short: "Diagnose a running cluster, or inspect and recover a stopped node", GroupID: cli.GroupNode,
 		Example: `  chronik doctor check
   chronik doctor inspect --data-dir ./chronik-data
   chronik doctor recover-shard --data-dir ./chronik-data --all --dry-run`,
-		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,
-	}
-	cmd.AddCommand(newDoctorCheck(), newDoctorReady(), newDoctorInspect(), newDoctorRecover(), newDoctorRepair())
-	return cmd
+	}, newDoctorCheck(), newDoctorReady(), newDoctorInspect(), newDoctorRecover(), newDoctorRepair())
 }
 
-// readingStored is the progress message while a command opens a stopped node's write-ahead log.
-const readingStored = "reading the write-ahead log"
+// readStored shows progress while open reads a stopped node's write-ahead log.
+func readStored[T any](cmd *cobra.Command, open func() (T, error)) (result T, err error) {
+	err = cli.ShowElapsed(cmd.ErrOrStderr(), "reading the write-ahead log", func() (err error) {
+		result, err = open()
+		return err
+	})
+	return result, err
+}
 
 func newDoctorInspect() *cobra.Command {
 	var dataDir string
@@ -59,19 +62,11 @@ Pass that output to 'chronik doctor recover-shard --survivor'.`,
 			if dataDir == "" {
 				return cli.Usagef("--data-dir is missing (see 'chronik doctor inspect --help')")
 			}
-			var s *broker.Survey
-			err := cli.ShowElapsed(cmd.ErrOrStderr(), readingStored, func() (err error) {
-				s, err = broker.Inspect(vfs.OS(), dataDir, zerolog.Nop())
-				return err
-			})
+			s, err := readStored(cmd, func() (*broker.Survey, error) { return broker.Inspect(vfs.OS(), dataDir, zerolog.Nop()) })
 			if err != nil {
 				return doctorError(err)
 			}
-			if asJSON {
-				return cli.PrintJSON(cmd.OutOrStdout(), s)
-			}
-			printSurvey(cmd.OutOrStdout(), s)
-			return nil
+			return cli.Print(cmd, asJSON, s, func(out io.Writer) { printSurvey(out, s) })
 		},
 	}
 	cmd.Flags().StringVar(&dataDir, "data-dir", "", "the stopped node's data `directory`")
@@ -148,19 +143,11 @@ func newDoctorRecover() *cobra.Command {
 				}
 				opts.Survivors = append(opts.Survivors, s)
 			}
-			var r *broker.Recovery
-			err := cli.ShowElapsed(cmd.ErrOrStderr(), readingStored, func() (err error) {
-				r, err = broker.RecoverShards(opts)
-				return err
-			})
+			r, err := readStored(cmd, func() (*broker.Recovery, error) { return broker.RecoverShards(opts) })
 			if err != nil {
 				return doctorError(err)
 			}
-			if asJSON {
-				return cli.PrintJSON(cmd.OutOrStdout(), r)
-			}
-			printRecovery(cmd.OutOrStdout(), r)
-			return nil
+			return cli.Print(cmd, asJSON, r, func(out io.Writer) { printRecovery(out, r) })
 		},
 	}
 	f := cmd.Flags()

@@ -40,11 +40,7 @@ or rejoin), lost (partitions that restart empty) and kept (the renamed directory
 				return cli.Usagef("--data-dir is missing (see 'chronik doctor repair --help')")
 			}
 			opts.FS, opts.Logger = vfs.OS(), zerolog.Nop()
-			var plan []datadir.RepairedShard
-			err := cli.ShowElapsed(cmd.ErrOrStderr(), readingStored, func() (err error) {
-				plan, err = datadir.RepairCheckpoints(opts)
-				return err
-			})
+			plan, err := readStored(cmd, func() ([]datadir.RepairedShard, error) { return datadir.RepairCheckpoints(opts) })
 			switch {
 			case errors.Is(err, datadir.ErrDataLoss):
 				printRepair(cmd.ErrOrStderr(), plan)

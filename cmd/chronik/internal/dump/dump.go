@@ -13,16 +13,13 @@ import (
 
 // Command returns the dump command.
 func Command() *cobra.Command {
-	cmd := &cobra.Command{
+	return cli.Parent(&cobra.Command{
 		Use: "dump", Short: "Print the files of a data directory", GroupID: cli.GroupNode,
 		Long: `Print the files of a data directory. The commands only read, and work whether or not
 the node is running.`,
 		Example: `  chronik dump wal --data-dir ./chronik-data
   chronik dump segment chronik-data/replicas/s3/r1/p7/00000000000000000000.log`,
-		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,
-	}
-	cmd.AddCommand(newWAL(), newSegment())
-	return cmd
+	}, newWAL(), newSegment())
 }
 
 // buffered calls fn with a buffered writer and flushes it, even after an error.

@@ -37,11 +37,7 @@ lag) and total_lag. committed and lag are null where the group has not committed
 				if err != nil {
 					return err
 				}
-				if f.JSON {
-					return cli.PrintJSON(cmd.OutOrStdout(), d)
-				}
-				d.print(cmd.OutOrStdout())
-				return nil
+				return cli.Print(cmd, f.JSON, d, d.print)
 			})
 		},
 	}
@@ -90,7 +86,7 @@ func describeGroup(ctx context.Context, a *kadm.Client, name string) (*Descripti
 		return nil, fmt.Errorf("group %q does not exist", name)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("group %q: %w", name, cli.KafkaError(cli.Denied(err, cli.OnGroup(cli.ToDescribe, name), cli.OnTopic(cli.ToDescribe)), ""))
+		return nil, fmt.Errorf("group %q: %w", name, cli.RequestError(err, cli.OnGroup(cli.ToDescribe, name), cli.OnTopic(cli.ToDescribe)))
 	}
 	d := &Description{
 		Group: name, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol, Coordinator: g.Coordinator.NodeID,

@@ -10,13 +10,10 @@ import (
 
 // Command returns the group command.
 func Command() *cobra.Command {
-	cmd := &cobra.Command{
+	return cli.Parent(&cobra.Command{
 		Use: "group", Short: "List, describe, reset and delete consumer groups", GroupID: cli.GroupClient,
 		Example: `  chronik group list
   chronik group describe billing
   chronik group reset billing --topic orders --from-beginning`,
-		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,
-	}
-	cmd.AddCommand(newList(), newDescribe(), newReset(), newDelete())
-	return cmd
+	}, newList(), newDescribe(), newReset(), newDelete())
 }

@@ -48,13 +48,7 @@ func listGroups(ctx context.Context, cmd *cobra.Command, a *kadm.Client, asJSON 
 	for _, g := range groups.Sorted() {
 		infos = append(infos, Info{g.Group, g.State, g.ProtocolType, g.Coordinator})
 	}
-	if asJSON {
-		return cli.PrintJSON(cmd.OutOrStdout(), infos)
-	}
-	w := cli.NewTable(cmd.OutOrStdout(), "group", "state", "type", "coordinator")
-	for _, g := range infos {
-		w.AppendRow(table.Row{g.Group, g.State, g.ProtocolType, g.Coordinator})
-	}
-	w.Render()
-	return nil
+	return cli.PrintList(cmd, asJSON, infos, []string{"group", "state", "type", "coordinator"}, func(g Info) table.Row {
+		return table.Row{g.Group, g.State, g.ProtocolType, g.Coordinator}
+	})
 }

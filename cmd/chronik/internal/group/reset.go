@@ -66,16 +66,10 @@ type resetOffset struct {
 }
 
 func (f *resetFlags) run(cmd *cobra.Command, group string) error {
-	targets := 0
-	for _, given := range []bool{f.FromBeginning, f.toEnd, f.HasOffset, f.FromTime != ""} {
-		if given {
-			targets++
-		}
-	}
 	switch {
 	case f.topic == "":
 		return cli.Usagef("--topic is missing")
-	case targets != 1:
+	case cli.CountGiven(f.FromBeginning, f.toEnd, f.HasOffset, f.FromTime != "") != 1:
 		return cli.Usagef("exactly one of --from-beginning, --to-end, --offset and --from-time must be given")
 	}
 	start, err := f.Start(time.Now())
@@ -113,13 +107,7 @@ func (f *resetFlags) run(cmd *cobra.Command, group string) error {
 }
 
 func (f *resetFlags) print(cmd *cobra.Command, resets []resetOffset) error {
-	if f.JSON {
-		return cli.PrintJSON(cmd.OutOrStdout(), resets)
-	}
-	w := cli.NewTable(cmd.OutOrStdout(), "topic", "partition", "committed", "new")
-	for _, r := range resets {
-		w.AppendRow(table.Row{r.Topic, r.Partition, cli.OrDash(r.Committed), r.New})
-	}
-	w.Render()
-	return nil
+	return cli.PrintList(cmd, f.JSON, resets, []string{"topic", "partition", "committed", "new"}, func(r resetOffset) table.Row {
+		return table.Row{r.Topic, r.Partition, cli.OrDash(r.Committed), r.New}
+	})
 }

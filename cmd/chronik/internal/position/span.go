@@ -34,7 +34,7 @@ type Range struct {
 func (r Range) Resolve(ctx context.Context, a *kadm.Client, s *Span, topics ...string) error {
 	details, err := a.ListTopicsWithInternal(ctx, topics...)
 	if err != nil {
-		return cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToRead, topics...)), "")
+		return cli.RequestError(err, cli.OnTopic(cli.ToRead, topics...))
 	}
 	list := a.ListEndOffsets
 	if r.ReadCommitted {
@@ -42,11 +42,11 @@ func (r Range) Resolve(ctx context.Context, a *kadm.Client, s *Span, topics ...s
 	}
 	highs, err := list(ctx, topics...)
 	if err != nil {
-		return cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToRead, topics...)), "")
+		return cli.RequestError(err, cli.OnTopic(cli.ToRead, topics...))
 	}
 	lows, err := a.ListStartOffsets(ctx, topics...)
 	if err != nil {
-		return cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToRead, topics...)), "")
+		return cli.RequestError(err, cli.OnTopic(cli.ToRead, topics...))
 	}
 	// at looks up the offsets of a point that is given as a time.
 	at := func(p Point) (kadm.ListedOffsets, error) {
@@ -54,7 +54,7 @@ func (r Range) Resolve(ctx context.Context, a *kadm.Client, s *Span, topics ...s
 			return highs, nil
 		}
 		times, err := a.ListOffsetsAfterMilli(ctx, p.Milli, topics...)
-		return times, cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToRead, topics...)), "")
+		return times, cli.RequestError(err, cli.OnTopic(cli.ToRead, topics...))
 	}
 	starts, err := at(r.Start)
 	if err != nil {

@@ -24,9 +24,8 @@ func newLineReader(r io.Reader, maxBytes int) *lineReader {
 	return &lineReader{r: bufio.NewReaderSize(text.NewReader(r), 64<<10), max: maxBytes}
 }
 
-// next returns a copy of the next line without its
-// or \r
-// , or io.EOF. The last line may lack the ending. Memory use is bounded by the maximum line length.
+// next returns a copy of the next line without its \n or \r\n, or io.EOF. The last line may lack
+// the ending. Memory use is bounded by the maximum line length.
 func (l *lineReader) next() ([]byte, error) {
 	l.line++
 	line := []byte{}
@@ -40,8 +39,7 @@ func (l *lineReader) next() ([]byte, error) {
 		if ended {
 			line = bytes.TrimSuffix(line, []byte("\r"))
 		}
-		// A trailing \r may be the first half of \r
-		// .
+		// A trailing \r may be the first half of \r\n.
 		if n := len(line); n > l.max && (ended || n > l.max+1 || line[n-1] != '\r') {
 			return nil, fmt.Errorf("line %d is longer than %d bytes (see --max-record-bytes)", l.line, l.max)
 		}

@@ -136,9 +136,9 @@ func (f *produceFlags) options(cmd *cobra.Command, topic string) ([]kgo.Opt, err
 	if err != nil {
 		return nil, err
 	}
-	codec, err := parseCodec(f.compression)
-	if err != nil {
-		return nil, err
+	codec, ok := codecs[f.compression]
+	if !ok {
+		return nil, cli.Usagef("--compression %q is not one of none, gzip, snappy, lz4, zstd", f.compression)
 	}
 	txn, err := f.txnOptions(cmd)
 	if err != nil {
@@ -205,20 +205,9 @@ func (f *produceFlags) ackOptions(idempotentAsked bool) ([]kgo.Opt, error) {
 	return []kgo.Opt{kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite()}, nil
 }
 
-func parseCodec(name string) (kgo.CompressionCodec, error) {
-	switch name {
-	case "none":
-		return kgo.NoCompression(), nil
-	case "gzip":
-		return kgo.GzipCompression(), nil
-	case "snappy":
-		return kgo.SnappyCompression(), nil
-	case "lz4":
-		return kgo.Lz4Compression(), nil
-	case "zstd":
-		return kgo.ZstdCompression(), nil
-	}
-	return kgo.NoCompression(), cli.Usagef("--compression %q is not one of none, gzip, snappy, lz4, zstd", name)
+// codecs are the values of --compression.
+var codecs = map[string]kgo.CompressionCodec{
+	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 }
 
 func (f *produceFlags) run(cmd *cobra.Command, topic string) error {

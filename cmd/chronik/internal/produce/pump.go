@@ -260,8 +260,7 @@ func (p *producer) done(r *kgo.Record, number, line int64, err error) {
 
 func (p *ProducedPartition) add(offset int64) {
 	if p.FirstOffset == nil {
-		first, last := offset, offset
-		p.FirstOffset, p.LastOffset = &first, &last
+		p.FirstOffset, p.LastOffset = new(offset), new(offset)
 	}
 	*p.FirstOffset = min(*p.FirstOffset, offset)
 	*p.LastOffset = max(*p.LastOffset, offset)

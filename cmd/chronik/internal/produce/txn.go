@@ -40,7 +40,7 @@ func (p *producer) begin() error {
 	}
 	if err := p.client.BeginTransaction(); err != nil {
 		p.txn.dead = true
-		return fmt.Errorf("beginning a transaction: %w", cli.KafkaError(cli.Denied(err, cli.OnTxn(cli.ToWrite)), ""))
+		return fmt.Errorf("beginning a transaction: %w", cli.RequestError(err, cli.OnTxn(cli.ToWrite)))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -105,9 +105,9 @@ func (p *producer) endTxn(how kgo.TransactionEndTry) error {
 	case err == nil:
 		return fmt.Errorf("the transaction with the last %s was aborted", records)
 	case how == kgo.TryAbort:
-		return fmt.Errorf("the transaction with the last %s is not committed, and times out within %v: %w", records, x.timeout, cli.KafkaError(cli.Denied(err, cli.OnTxn(cli.ToWrite), cli.OnTopic(cli.ToWrite)), ""))
+		return fmt.Errorf("the transaction with the last %s is not committed, and times out within %v: %w", records, x.timeout, cli.RequestError(err, cli.OnTxn(cli.ToWrite), cli.OnTopic(cli.ToWrite)))
 	case refused:
-		return fmt.Errorf("the transaction with the last %s was not committed: %w", records, cli.KafkaError(cli.Denied(err, cli.OnTxn(cli.ToWrite), cli.OnTopic(cli.ToWrite)), ""))
+		return fmt.Errorf("the transaction with the last %s was not committed: %w", records, cli.RequestError(err, cli.OnTxn(cli.ToWrite), cli.OnTopic(cli.ToWrite)))
 	}
 	return fmt.Errorf("the outcome of the transaction with the last %s is unknown (see 'chronik txn describe %s'): %w", records, x.id, err)
 }

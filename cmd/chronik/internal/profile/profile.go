@@ -18,7 +18,7 @@ import (
 
 // Command returns the profile command.
 func Command() *cobra.Command {
-	cmd := &cobra.Command{
+	return cli.Parent(&cobra.Command{
 		Use: "profile", Short: "Save and select the addresses and credentials of clusters", GroupID: cli.GroupClient,
 		Long: `Save and select the addresses and credentials of clusters. A profile is a Kafka client
 properties file, NAME.properties in ~/.config/chronik (on macOS, in
@@ -28,10 +28,7 @@ properties file, NAME.properties in ~/.config/chronik (on macOS, in
 		Example: `  chronik profile create test --bootstrap kafka1:9092 --admin kafka1:9644
   chronik topic list --profile test
   chronik profile use test`,
-		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,
-	}
-	cmd.AddCommand(newCreate(), newList(), newShow(), newUse(), newDelete())
-	return cmd
+	}, newCreate(), newList(), newShow(), newUse(), newDelete())
 }
 
 // summary is one profile in the output of list.

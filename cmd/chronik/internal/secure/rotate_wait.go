@@ -1,6 +1,7 @@
 package secure
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/pem"
@@ -128,9 +129,7 @@ func (f *rotateFlags) status(ctx context.Context, addrs []string, clients []*acc
 			if err == nil {
 				return &status, nil
 			}
-			if first == nil {
-				first = err
-			}
+			first = cmp.Or(first, err)
 		}
 	}
 	return nil, first

@@ -4,7 +4,6 @@ package secure
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"regexp"
 	"runtime"
@@ -19,16 +18,13 @@ import (
 
 // Command returns the secure command.
 func Command() *cobra.Command {
-	cmd := &cobra.Command{
+	return cli.Parent(&cobra.Command{
 		Use: "secure", Short: "Secure a cluster, invite nodes and rotate its secrets", GroupID: cli.GroupNode,
 		Example: `  chronik start --secure
   chronik secure init --bootstrap host1,host2,host3
   chronik secure invite
   chronik secure rotate --bundle chronik-secure/cluster.bundle --dir chronik-secure-2`,
-		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,
-	}
-	cmd.AddCommand(newSecureInit(), newSecureInvite(), newSecureRotate())
-	return cmd
+	}, newSecureInit(), newSecureInvite(), newSecureRotate())
 }
 
 func newSecureInit() *cobra.Command {
@@ -65,7 +61,7 @@ and one for clients based on librdkafka.
 			if err != nil {
 				return err
 			}
-			if err := made.Secrets.SetHosts(hostsIn(brokers)); err != nil {
+			if err := made.Secrets.SetHosts(cli.Hosts(brokers)); err != nil {
 				return cli.Usagef("--bootstrap: %w", err)
 			}
 			if err := made.Secrets.Write(made.Bundle); err != nil {
@@ -93,16 +89,6 @@ others    %s, for librdkafka
 	f.StringVar(&admin, "admin", pki.FirstAdmin, "`name` of the first user")
 	f.BoolVar(&asJSON, "json", false, "print one JSON object")
 	return cmd
-}
-
-// hostsIn returns the hosts of addresses of the form host:port.
-func hostsIn(addrs []string) (hosts []string) {
-	for _, addr := range addrs {
-		if host, _, err := net.SplitHostPort(addr); err == nil {
-			hosts = append(hosts, host)
-		}
-	}
-	return hosts
 }
 
 var plainName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,100}$`)

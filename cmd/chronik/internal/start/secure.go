@@ -292,11 +292,7 @@ func hostsOf(cfg *broker.Config) []string {
 		addrs = append(addrs, l.Addr, l.Advertise)
 	}
 	hosts := slices.DeleteFunc(slices.Clone(cfg.AdminNames), func(name string) bool { return name == "*" })
-	for _, addr := range addrs {
-		if host, _, err := net.SplitHostPort(addr); err == nil {
-			hosts = append(hosts, host)
-		}
-	}
+	hosts = append(hosts, cli.Hosts(addrs)...)
 	if name, err := os.Hostname(); err == nil {
 		hosts = append(hosts, name)
 	}

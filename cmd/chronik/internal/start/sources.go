@@ -156,12 +156,6 @@ func loadFile(flags *pflag.FlagSet, path string) (map[string]given, error) {
 	return values, errors.Join(errs...)
 }
 
-// isOtherType reports whether err means that a file is YAML but not a mapping.
-func isOtherType(err error) bool {
-	_, ok := errors.AsType[*yaml.TypeError](err)
-	return ok
-}
-
 // oneDocument reads the keys of a YAML file. It rejects a second document, which would have no
 // effect.
 func oneDocument(raw []byte) (map[string]yaml.Node, error) {
@@ -169,7 +163,7 @@ func oneDocument(raw []byte) (map[string]yaml.Node, error) {
 	var nodes map[string]yaml.Node
 	switch err := d.Decode(&nodes); {
 	case err == nil, errors.Is(err, io.EOF):
-	case isOtherType(err): // the library's message quotes the file, which may contain passwords
+	case errors.As(err, new(*yaml.TypeError)): // not a mapping; the library's message quotes the file, which may contain passwords
 		return nil, errors.New("it does not consist of settings like 'data-dir: /var/lib/chronik'; the file must be YAML, not Kafka's server.properties format")
 	default:
 		return nil, err

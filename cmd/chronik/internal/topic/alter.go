@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"chronik/cmd/chronik/internal/cli"
-	"chronik/protocol/text"
 )
 
 type alterFlags struct {
@@ -84,11 +84,7 @@ func (f *alterFlags) run(cmd *cobra.Command, name string) error {
 				return err
 			}
 		}
-		if f.JSON {
-			return cli.PrintJSON(cmd.OutOrStdout(), change)
-		}
-		_, err := text.Fprintf(cmd.OutOrStdout(), "%s\n", change.sentence())
-		return err
+		return cli.Printf(cmd, f.JSON, change, "%s\n", change.sentence())
 	})
 }
 
@@ -105,13 +101,10 @@ func (f *alterFlags) alterConfigs(ctx context.Context, a *kadm.Client, name stri
 	}
 	res, err := alter(ctx, ops, name)
 	if err != nil {
-		return cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToAlterConfigs, name)), "")
+		return cli.RequestError(err, cli.OnTopic(cli.ToAlterConfigs, name))
 	}
 	r, err := res.On(name, nil)
-	if err == nil {
-		err = r.Err
-	}
-	if err != nil {
+	if err := cmp.Or(err, r.Err); err != nil {
 		return cli.TopicError(name, cli.Denied(err, cli.OnTopic(cli.ToAlterConfigs, name)), r.ErrMessage)
 	}
 	return nil
@@ -141,13 +134,10 @@ func (f *alterFlags) grow(ctx context.Context, a *kadm.Client, name string) erro
 	}
 	res, err := update(ctx, int(f.partitions), name)
 	if err != nil {
-		return cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToAlter, name)), "")
+		return cli.RequestError(err, cli.OnTopic(cli.ToAlter, name))
 	}
 	r, err := res.On(name, nil)
-	if err == nil {
-		err = r.Err
-	}
-	if err != nil {
+	if err := cmp.Or(err, r.Err); err != nil {
 		return cli.TopicError(name, cli.Denied(err, cli.OnTopic(cli.ToAlter, name)), r.ErrMessage)
 	}
 	return nil

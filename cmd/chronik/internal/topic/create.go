@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"chronik/cmd/chronik/internal/cli"
-	"chronik/protocol/text"
 )
 
 type createFlags struct {
@@ -44,17 +43,11 @@ func (f *createFlags) run(cmd *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
-	for _, n := range []struct {
-		flag    string
-		changed bool
-		value   int
-	}{
-		{"partitions", cmd.Flags().Changed("partitions"), int(f.partitions)},
-		{"replication-factor", cmd.Flags().Changed("replication-factor"), int(f.replicationFactor)},
-	} {
-		if n.changed && n.value < 1 {
-			return cli.Usagef("--%s must be at least 1, not %d", n.flag, n.value)
-		}
+	switch given := cmd.Flags().Changed; {
+	case given("partitions") && f.partitions < 1:
+		return cli.Usagef("--partitions must be at least 1, not %d", f.partitions)
+	case given("replication-factor") && f.replicationFactor < 1:
+		return cli.Usagef("--replication-factor must be at least 1, not %d", f.replicationFactor)
 	}
 	values := make(map[string]*string, len(configs))
 	for _, c := range configs {
@@ -69,11 +62,7 @@ func (f *createFlags) run(cmd *cobra.Command, name string) error {
 			Name: name, ID: cli.TopicID(t.ID),
 			Partitions: int(t.NumPartitions), ReplicationFactor: int(t.ReplicationFactor),
 		}
-		if f.JSON {
-			return cli.PrintJSON(cmd.OutOrStdout(), info)
-		}
-		_, err = text.Fprintf(cmd.OutOrStdout(), "created topic %s with %s, replication factor %d\n",
+		return cli.Printf(cmd, f.JSON, info, "created topic %s with %s, replication factor %d\n",
 			name, cli.Count(info.Partitions, "partition"), info.ReplicationFactor)
-		return err
 	})
 }

@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,7 +119,7 @@ func knownOffsets(ctx context.Context, list func(context.Context, ...string) (ka
 	defer cancel()
 	offsets, err := list(ctx, topic)
 	if _, partly := errors.AsType[*kadm.ShardErrors](err); err != nil && !partly && ctx.Err() == nil {
-		return nil, cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToDescribe, topic)), "")
+		return nil, cli.RequestError(err, cli.OnTopic(cli.ToDescribe, topic))
 	}
 	return offsets, nil
 }
@@ -135,13 +136,10 @@ func offsetOf(offsets kadm.ListedOffsets, topic string, partition int32) *int64 
 func topicConfigs(ctx context.Context, a *kadm.Client, name string) ([]ConfigInfo, error) {
 	resources, err := a.DescribeTopicConfigs(ctx, name)
 	if err != nil {
-		return nil, cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToDescribeConfigs, name)), "")
+		return nil, cli.RequestError(err, cli.OnTopic(cli.ToDescribeConfigs, name))
 	}
 	r, err := resources.On(name, nil)
-	if err == nil {
-		err = r.Err
-	}
-	if err != nil {
+	if err := cmp.Or(err, r.Err); err != nil {
 		return nil, cli.TopicError(name, cli.Denied(err, cli.OnTopic(cli.ToDescribeConfigs, name)), r.ErrMessage)
 	}
 	configs := []ConfigInfo{}

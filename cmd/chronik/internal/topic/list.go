@@ -45,13 +45,7 @@ func listTopics(ctx context.Context, cmd *cobra.Command, a *kadm.Client, interna
 			infos = append(infos, infoOf(&t))
 		}
 	}
-	if asJSON {
-		return cli.PrintJSON(cmd.OutOrStdout(), infos)
-	}
-	w := cli.NewTable(cmd.OutOrStdout(), "topic", "partitions", "replicas")
-	for _, t := range infos {
-		w.AppendRow(table.Row{t.Name, t.Partitions, t.ReplicationFactor})
-	}
-	w.Render()
-	return nil
+	return cli.PrintList(cmd, asJSON, infos, []string{"topic", "partitions", "replicas"}, func(t Info) table.Row {
+		return table.Row{t.Name, t.Partitions, t.ReplicationFactor}
+	})
 }

@@ -11,17 +11,14 @@ import (
 
 // Command returns the topic command.
 func Command() *cobra.Command {
-	cmd := &cobra.Command{
+	return cli.Parent(&cobra.Command{
 		Use: "topic", Short: "Create, list, describe, alter, trim and delete topics", GroupID: cli.GroupClient,
 		Example: `  chronik topic create orders --partitions 16
   chronik topic list
   chronik topic describe orders
   chronik topic alter orders --config retention.ms=86400000
   chronik topic delete orders`,
-		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,
-	}
-	cmd.AddCommand(newCreate(), newList(), newDescribe(), newAlter(), newTrim(), newDelete())
-	return cmd
+	}, newCreate(), newList(), newDescribe(), newAlter(), newTrim(), newDelete())
 }
 
 // Info is a topic in JSON output.

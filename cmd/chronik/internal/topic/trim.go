@@ -72,7 +72,7 @@ func (f *trimFlags) run(cmd *cobra.Command, name string) error {
 			return err
 		})
 		if err != nil && len(res) == 0 {
-			return cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToDelete, name)), "")
+			return cli.RequestError(err, cli.OnTopic(cli.ToDelete, name))
 		}
 		return f.print(cmd, name, res)
 	})
@@ -82,7 +82,7 @@ func (f *trimFlags) run(cmd *cobra.Command, name string) error {
 func (f *trimFlags) offsets(ctx context.Context, a *kadm.Client, name string, one bool) (kadm.Offsets, error) {
 	topics, err := a.ListTopics(ctx, name)
 	if err != nil {
-		return nil, cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToDelete, name)), "")
+		return nil, cli.RequestError(err, cli.OnTopic(cli.ToDelete, name))
 	}
 	t := topics[name]
 	if t.Err != nil {
@@ -112,7 +112,7 @@ func (f *trimFlags) print(cmd *cobra.Command, name string, res kadm.DeleteRecord
 		case errors.Is(r.Err, kerr.PolicyViolation):
 			errs = append(errs, fmt.Errorf("%s-%d: a compacted topic cannot be trimmed (POLICY_VIOLATION)", name, r.Partition))
 		case r.Err != nil:
-			errs = append(errs, fmt.Errorf("%s-%d: %w", name, r.Partition, cli.KafkaError(cli.Denied(r.Err, cli.OnTopic(cli.ToDelete, name)), "")))
+			errs = append(errs, fmt.Errorf("%s-%d: %w", name, r.Partition, cli.RequestError(r.Err, cli.OnTopic(cli.ToDelete, name))))
 		default:
 			out = append(out, trimmedPartition{r.Partition, r.LowWatermark})
 		}

@@ -15,7 +15,6 @@ import (
 
 	"chronik/actors/runtime"
 	"chronik/cmd/chronik/internal/cli"
-	"chronik/protocol/text"
 )
 
 // txnPause is the polling interval for a transaction that is being aborted.
@@ -98,15 +97,10 @@ func (f *abortFlags) run(cmd *cobra.Command, ids []string) error {
 	if err != nil {
 		return err
 	}
-	if f.JSON {
-		return cli.PrintJSON(cmd.OutOrStdout(), done)
-	}
 	if done.ID != nil {
-		_, err = text.Fprintf(cmd.OutOrStdout(), "aborted the transaction of %s in %s; its producer %d is fenced\n", *done.ID, placesOf(done.Partitions), done.ProducerID)
-		return err
+		return cli.Printf(cmd, f.JSON, done, "aborted the transaction of %s in %s; its producer %d is fenced\n", *done.ID, placesOf(done.Partitions), done.ProducerID)
 	}
-	_, err = text.Fprintf(cmd.OutOrStdout(), "aborted the transaction of producer %d that hung in %s from offset %d on\n", done.ProducerID, placesOf(done.Partitions), *done.FirstOffset)
-	return err
+	return cli.Printf(cmd, f.JSON, done, "aborted the transaction of producer %d that hung in %s from offset %d on\n", done.ProducerID, placesOf(done.Partitions), *done.FirstOffset)
 }
 
 func placesOf(all []cli.TopicPartitions) string {
@@ -138,7 +132,7 @@ func abortTxn(ctx context.Context, c *kgo.Client, id string) (*abortedTxn, error
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if err != nil && !errors.Is(err, kerr.ConcurrentTransactions) {
-		return nil, fmt.Errorf("transactional ID %q: %w", id, cli.KafkaError(cli.Denied(err, cli.OnTxn(cli.ToWrite, id)), ""))
+		return nil, fmt.Errorf("transactional ID %q: %w", id, cli.RequestError(err, cli.OnTxn(cli.ToWrite, id)))
 	}
 	now := t
 	for now.open() {
@@ -161,7 +155,7 @@ func (f *abortFlags) abortHanging(ctx context.Context, a *kadm.Client) (*aborted
 	where.Add(f.topic, f.partition)
 	described, err := cli.RetryDial(ctx, func() (kadm.DescribedProducersTopics, error) { return a.DescribeProducers(ctx, where) })
 	if err != nil {
-		return nil, cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToRead, f.topic)), "")
+		return nil, cli.RequestError(err, cli.OnTopic(cli.ToRead, f.topic))
 	}
 	p := described[f.topic].Partitions[f.partition]
 	if p.Err != nil {
@@ -171,7 +165,7 @@ func (f *abortFlags) abortHanging(ctx context.Context, a *kadm.Client) (*aborted
 	if !ok || open.CurrentTxnStartOffset < 0 {
 		return nil, fmt.Errorf("producer %d has no open transaction in %s-%d", f.producer, f.topic, f.partition)
 	}
-	known, err := listTxns(ctx, a, []int64{f.producer}, []string{cli.TxnOngoing, cli.TxnPrepareCommit, cli.TxnPrepareAbort})
+	known, err := listTxns(ctx, a, []int64{f.producer}, openStates)
 	if err != nil {
 		return nil, err
 	}
@@ -189,7 +183,7 @@ func (f *abortFlags) abortHanging(ctx context.Context, a *kadm.Client) (*aborted
 		err = responses[f.producer].Topics[f.topic].Partitions[f.partition].Err
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s-%d: %w", f.topic, f.partition, cli.KafkaError(cli.Denied(err, cli.OnCluster(cli.ToAlter)), ""))
+		return nil, fmt.Errorf("%s-%d: %w", f.topic, f.partition, cli.RequestError(err, cli.OnCluster(cli.ToAlter)))
 	}
 	return &abortedTxn{ProducerID: f.producer, Partitions: partitionsOf(where), FirstOffset: &open.CurrentTxnStartOffset}, nil
 }

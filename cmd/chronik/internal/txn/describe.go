@@ -54,11 +54,7 @@ partitions that still lack a marker are shown.
 				if d.Writes, err = t.writes(ctx, a); err != nil {
 					return err
 				}
-				if f.JSON {
-					return cli.PrintJSON(cmd.OutOrStdout(), d)
-				}
-				d.print(cmd.OutOrStdout())
-				return nil
+				return cli.Print(cmd, f.JSON, d, d.print)
 			})
 		},
 	}
@@ -79,7 +75,7 @@ func describeTxn(ctx context.Context, a *kadm.Client, id string) (*Info, error) 
 		return nil, fmt.Errorf("transactional ID %q does not exist", id)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("transactional ID %q: %w", id, cli.KafkaError(cli.Denied(err, cli.OnTxn(cli.ToDescribe, id)), ""))
+		return nil, fmt.Errorf("transactional ID %q: %w", id, cli.RequestError(err, cli.OnTxn(cli.ToDescribe, id)))
 	}
 	t := infoOf(&d)
 	return &t, nil
@@ -97,14 +93,13 @@ func (t *Info) writes(ctx context.Context, a *kadm.Client) ([]txnWrites, error) 
 	}
 	described, err := a.DescribeProducers(ctx, set)
 	if err != nil {
-		return nil, cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToRead, set.Topics()...)), "")
+		return nil, cli.RequestError(err, cli.OnTopic(cli.ToRead, set.Topics()...))
 	}
 	for _, p := range t.Partitions {
 		for _, partition := range p.Partitions {
 			w := txnWrites{Topic: p.Topic, Partition: partition}
 			if open, ok := described[p.Topic].Partitions[partition].ActiveProducers[t.ProducerID]; ok && open.CurrentTxnStartOffset >= 0 {
-				last := time.UnixMilli(open.LastTimestamp).UTC()
-				w.FirstOffset, w.LastWrite = &open.CurrentTxnStartOffset, &last
+				w.FirstOffset, w.LastWrite = &open.CurrentTxnStartOffset, new(time.UnixMilli(open.LastTimestamp).UTC())
 			}
 			out = append(out, w)
 		}

@@ -47,7 +47,7 @@ since (null if no transaction is open) and partitions (topic, partitions).`,
 func (f *listFlags) run(ctx context.Context, cmd *cobra.Command, a *kadm.Client) error {
 	var states []string
 	if f.open || f.longer > 0 {
-		states = []string{cli.TxnOngoing, cli.TxnPrepareCommit, cli.TxnPrepareAbort}
+		states = openStates
 	}
 	infos, err := listTxns(ctx, a, f.producers, states)
 	if err != nil {
@@ -59,15 +59,9 @@ func (f *listFlags) run(ctx context.Context, cmd *cobra.Command, a *kadm.Client)
 			shown = append(shown, t)
 		}
 	}
-	if f.JSON {
-		return cli.PrintJSON(cmd.OutOrStdout(), shown)
-	}
-	w := cli.NewTable(cmd.OutOrStdout(), "transactional ID", "state", "open for", "producer", "epoch", "coordinator")
-	for _, t := range shown {
-		w.AppendRow(table.Row{t.ID, t.State, t.age(), t.ProducerID, t.ProducerEpoch, t.Coordinator})
-	}
-	w.Render()
-	return nil
+	return cli.PrintList(cmd, f.JSON, shown, []string{"transactional ID", "state", "open for", "producer", "epoch", "coordinator"}, func(t Info) table.Row {
+		return table.Row{t.ID, t.State, t.age(), t.ProducerID, t.ProducerEpoch, t.Coordinator}
+	})
 }
 
 // listTxns returns the transactional IDs that match producers and states. An empty filter matches
@@ -79,7 +73,7 @@ func listTxns(ctx context.Context, a *kadm.Client, producers []int64, states []s
 	}
 	described, err := a.DescribeTransactions(ctx, listed.TransactionalIDs()...)
 	if err != nil {
-		return nil, cli.KafkaError(cli.Denied(err, cli.OnTxn(cli.ToDescribe)), "")
+		return nil, cli.RequestError(err, cli.OnTxn(cli.ToDescribe))
 	}
 	var out []Info
 	for _, d := range described.Sorted() {

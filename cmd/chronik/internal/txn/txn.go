@@ -2,6 +2,7 @@
 package txn
 
 import (
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,15 +13,12 @@ import (
 
 // Command returns the txn command.
 func Command() *cobra.Command {
-	cmd := &cobra.Command{
+	return cli.Parent(&cobra.Command{
 		Use: "txn", Short: "List, describe and abort transactions", GroupID: cli.GroupClient,
 		Example: `  chronik txn list --open
   chronik txn describe billing-1
   chronik txn abort billing-1`,
-		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,
-	}
-	cmd.AddCommand(newList(), newDescribe(), newAbort())
-	return cmd
+	}, newList(), newDescribe(), newAbort())
 }
 
 // Info is a transactional ID in JSON output.
@@ -41,8 +39,7 @@ func infoOf(d *kadm.DescribedTransaction) Info {
 		Coordinator: d.Coordinator, TimeoutMs: d.TimeoutMillis, Partitions: partitionsOf(d.Topics),
 	}
 	if t.open() && d.StartTimestamp >= 0 {
-		since := time.UnixMilli(d.StartTimestamp).UTC()
-		t.Since = &since
+		t.Since = new(time.UnixMilli(d.StartTimestamp).UTC())
 	}
 	return t
 }
@@ -55,10 +52,10 @@ func partitionsOf(set kadm.TopicsSet) []cli.TopicPartitions {
 	return out
 }
 
-// open reports whether a transaction is in progress, and so may block read_committed consumers.
-func (t *Info) open() bool {
-	return t.State == cli.TxnOngoing || t.State == cli.TxnPrepareCommit || t.State == cli.TxnPrepareAbort
-}
+// openStates are the states of a transaction in progress, which may block read_committed consumers.
+var openStates = []string{cli.TxnOngoing, cli.TxnPrepareCommit, cli.TxnPrepareAbort}
+
+func (t *Info) open() bool { return slices.Contains(openStates, t.State) }
 
 // age returns how long the transaction has been open.
 func (t *Info) age() string {

@@ -4,7 +4,6 @@ package user
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,7 +19,7 @@ import (
 
 // Command returns the user command.
 func Command() *cobra.Command {
-	cmd := &cobra.Command{
+	return cli.Parent(&cobra.Command{
 		Use: "user", Short: "Create, list and delete users, and change their passwords", GroupID: cli.GroupClient,
 		Long: `Manage the users that authenticate with SCRAM, with PLAIN or at the admin API.
 Passwords are hashed by this command. The cluster stores only SCRAM verifiers.`,
@@ -28,10 +27,7 @@ Passwords are hashed by this command. The cluster stores only SCRAM verifiers.`,
   chronik user list
   chronik user passwd alice
   chronik user delete alice`,
-		Args: cli.NoSubcommand, RunE: cli.NeedSubcommand,
-	}
-	cmd.AddCommand(newCreate(), newPasswd(), newList(), newDelete())
-	return cmd
+	}, newCreate(), newPasswd(), newList(), newDelete())
 }
 
 // passwordFlags are the flags of commands that set a password.
@@ -119,18 +115,12 @@ func (f *passwordFlags) set(cmd *cobra.Command, user string, exists bool) error 
 				return err
 			}
 		}
-		if exists {
-			warnOfOldPassword(cmd, &there[0], info.Mechanisms)
-		}
-		if f.JSON {
-			return cli.PrintJSON(cmd.OutOrStdout(), info)
-		}
 		done := "created user"
 		if exists {
+			warnOfOldPassword(cmd, &there[0], info.Mechanisms)
 			done = "changed the password of user"
 		}
-		_, err = text.Fprintf(cmd.OutOrStdout(), "%s %s\n", done, user)
-		return err
+		return cli.Printf(cmd, f.JSON, info, "%s %s\n", done, user)
 	})
 }
 
@@ -169,7 +159,7 @@ func setPassword(ctx context.Context, a *kadm.Client, user string, m scram.Mecha
 // userError returns the broker's error for a user.
 func userError(user string, all kadm.AlteredUserSCRAMs, err error) error {
 	if err != nil {
-		return cli.KafkaError(cli.Denied(err, cli.OnCluster(cli.ToAlter)), "")
+		return cli.RequestError(err, cli.OnCluster(cli.ToAlter))
 	}
 	if res := all[user]; res.Err != nil {
 		return fmt.Errorf("user %s: %w", user, cli.KafkaError(cli.Denied(res.Err, cli.OnCluster(cli.ToAlter)), res.ErrMessage))
@@ -191,15 +181,9 @@ func newList() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if f.JSON {
-					return cli.PrintJSON(cmd.OutOrStdout(), users)
-				}
-				w := cli.NewTable(cmd.OutOrStdout(), "user", "mechanisms")
-				for _, u := range users {
-					w.AppendRow(table.Row{u.User, strings.Join(u.Mechanisms, ", ")})
-				}
-				w.Render()
-				return nil
+				return cli.PrintList(cmd, f.JSON, users, []string{"user", "mechanisms"}, func(u cli.UserInfo) table.Row {
+					return table.Row{u.User, strings.Join(u.Mechanisms, ", ")}
+				})
 			})
 		},
 	}
@@ -207,53 +191,30 @@ func newList() *cobra.Command {
 	return cmd
 }
 
-type deleteFlags struct {
-	cli.ClientFlags
-	cli.YesFlag
-}
-
 func newDelete() *cobra.Command {
-	var f deleteFlags
-	cmd := &cobra.Command{
-		Use: "delete NAME...", Short: "Delete users and close their connections", Aliases: []string{"rm"}, Args: cli.SomeArgs("user name"),
+	return cli.DeleteCommand("user", "users %s", deleteUsers, &cobra.Command{
+		Use: "delete NAME...", Short: "Delete users and close their connections",
 		Long: `Delete users. A Chronik cluster closes their connections within two seconds. The
 command asks for confirmation on a terminal, and requires --yes otherwise.
 
 --json prints an object with deleted, an array of names.`,
 		Example: "  chronik user delete alice\n  chronik user delete alice bob --yes",
-		RunE:    f.run,
-	}
-	f.Add(cmd, "print the deleted users as JSON")
-	f.AddYes(cmd)
-	return cmd
+	})
 }
 
-func (f *deleteFlags) run(cmd *cobra.Command, names []string) error {
-	what := strings.Join(names, ", ")
-	if err := f.ConfirmDelete(cmd, what, "users "+what); err != nil {
+func deleteUsers(ctx context.Context, a *kadm.Client, names []string, outcome func(string, error)) error {
+	users, err := cli.UsersOf(ctx, a, names...)
+	if err != nil {
 		return err
 	}
-	return f.WithAdmin(cmd, func(ctx context.Context, a *kadm.Client) error {
-		users, err := cli.UsersOf(ctx, a, names...)
-		if err != nil {
-			return err
+	for _, name := range names {
+		if at := slices.IndexFunc(users, func(u cli.UserInfo) bool { return u.User == name }); at >= 0 {
+			outcome(name, deleteUser(ctx, a, &users[at]))
+		} else {
+			outcome(name, fmt.Errorf("there is no user %q", name))
 		}
-		deleted := []string{}
-		var errs []error
-		for _, name := range names {
-			at := slices.IndexFunc(users, func(u cli.UserInfo) bool { return u.User == name })
-			if at < 0 {
-				errs = append(errs, fmt.Errorf("there is no user %q", name))
-				continue
-			}
-			if err := deleteUser(ctx, a, &users[at]); err != nil {
-				errs = append(errs, err)
-				continue
-			}
-			deleted = append(deleted, name)
-		}
-		return errors.Join(append(errs, f.PrintDeleted(cmd, "user", deleted))...)
-	})
+	}
+	return nil
 }
 
 func deleteUser(ctx context.Context, a *kadm.Client, u *cli.UserInfo) error {

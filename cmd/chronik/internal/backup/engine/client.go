@@ -108,7 +108,7 @@ func (c *cluster) retry(ctx context.Context, topic string, partition int32, try 
 }
 
 func partitionError(key cli.PartitionKey, err error) error {
-	return fmt.Errorf("partition %d of topic %q: %w", key.Partition, key.Topic, cli.KafkaError(cli.Denied(err, cli.OnTopic(cli.ToRead, key.Topic)), ""))
+	return fmt.Errorf("partition %d of topic %q: %w", key.Partition, key.Topic, cli.RequestError(err, cli.OnTopic(cli.ToRead, key.Topic)))
 }
 
 // metadata returns the current metadata of topics, or of all topics. It bypasses the client's cache.

@@ -165,7 +165,7 @@ func (r *restorer) run(ctx context.Context) error {
 		err = kerr.ErrorForCode(r.producer.ErrorCode)
 	}
 	if err != nil {
-		return cli.KafkaError(cli.Denied(err, cli.OnCluster(kmsg.ACLOperationIdempotentWrite)), "")
+		return cli.RequestError(err, cli.OnCluster(kmsg.ACLOperationIdempotentWrite))
 	}
 	var jobs []*filler
 	for i := range r.manifest.Topics {

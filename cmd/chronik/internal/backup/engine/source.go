@@ -124,7 +124,7 @@ func (c *copier) describeTxns(ctx context.Context, ids []string) (map[string]txn
 			switch err := kerr.ErrorForCode(t.ErrorCode); {
 			case errors.Is(err, kerr.TransactionalIDNotFound): // It expired after the listing.
 			case err != nil:
-				return fmt.Errorf("transactional ID %q: %w", t.TransactionalID, cli.KafkaError(cli.Denied(err, cli.OnTxn(cli.ToDescribe, t.TransactionalID)), ""))
+				return fmt.Errorf("transactional ID %q: %w", t.TransactionalID, cli.RequestError(err, cli.OnTxn(cli.ToDescribe, t.TransactionalID)))
 			default:
 				all[t.TransactionalID] = txnStatus{
 					producer: t.ProducerID, epoch: t.ProducerEpoch, state: t.State, startMs: t.StartTimestamp,

@@ -1,11 +1,18 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 	"time"
 
+	"github.com/spf13/cobra"
+
+	"chronik/actors/runtime"
 	"chronik/protocol/adminapi"
 )
 
@@ -101,4 +108,30 @@ func transferProgress(c *adminapi.Cluster) string {
 	}
 	add(len(c.Moves), "partition", done, total)
 	return strings.Join(parts, "; ")
+}
+
+// watchPause is the refresh interval of --watch.
+const watchPause = time.Second
+
+// WatchPages prints the page from show repeatedly, until an interrupt or an error. With clearing,
+// each page replaces the previous one on a terminal.
+func WatchPages(cmd *cobra.Command, clearing bool, show func(context.Context) (string, error)) error {
+	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	out := cmd.OutOrStdout()
+	for {
+		page, err := show(ctx)
+		if err != nil || ctx.Err() != nil {
+			return err
+		}
+		if clearing && OnTerminal(out) {
+			page = "\x1b[H\x1b[2J" + page // clear the screen
+		}
+		if _, err := io.WriteString(out, page); err != nil {
+			return err
+		}
+		if runtime.Sleep(ctx, watchPause) != nil {
+			return nil
+		}
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"chronik/actors/broker"
 	"chronik/protocol/text"
 )
 
@@ -200,4 +202,71 @@ func ParsePairs(flag string, args []string) ([]Pair, error) {
 		pairs = append(pairs, Pair{k, v})
 	}
 	return pairs, nil
+}
+
+// nextPrincipal matches the start of a further principal in a list, with the separators and the
+// quotes between the two.
+var nextPrincipal = regexp.MustCompile(`["'”’]?[\s,;]+["'“‘]?User:`)
+
+// principalList reads --super-users and returns it as a CSV record, which pflag expects. Unlike in
+// other lists, a space separates two values only before "User:", because subjects contain spaces.
+func principalList(s string) (string, error) {
+	list, err := text.Word(nextPrincipal.ReplaceAllString(strings.TrimSpace(s), ";User:"))
+	if err != nil {
+		return "", err
+	}
+	principals := broker.ParseSuperUsers([]string{list})
+	for i, p := range principals {
+		principals[i] = `"` + strings.ReplaceAll(p, `"`, `""`) + `"`
+	}
+	return Joined(principals), nil
+}
+
+// ByteSize is a flag value for a number of bytes, such as 512, 64KiB or 2GiB. Zero selects a
+// computed default.
+type ByteSize int64
+
+// sizeUnits is sorted by size.
+var sizeUnits = []struct {
+	suffix string
+	bytes  int64
+}{{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}}
+
+// Set implements pflag.Value.
+func (b *ByteSize) Set(s string) error {
+	n, err := text.Size(s)
+	if err != nil {
+		return err
+	}
+	if n == 0 {
+		return errors.New("the size must be more than 0; leave it out for the default")
+	}
+	*b = ByteSize(n)
+	return nil
+}
+
+// String implements pflag.Value.
+func (b *ByteSize) String() string {
+	if *b == 0 {
+		return ""
+	}
+	for _, u := range slices.Backward(sizeUnits) {
+		if int64(*b)%u.bytes == 0 {
+			return fmt.Sprintf("%d%s", int64(*b)/u.bytes, u.suffix)
+		}
+	}
+	return strconv.FormatInt(int64(*b), 10)
+}
+
+// Type implements pflag.Value; it names the value in the help.
+func (b *ByteSize) Type() string { return "size" }
+
+// BytesText formats a number of bytes with a binary unit.
+func BytesText(n int64) string {
+	for _, u := range slices.Backward(sizeUnits) {
+		if n >= u.bytes {
+			return fmt.Sprintf("%.1f%s", float64(n)/float64(u.bytes), u.suffix)
+		}
+	}
+	return strconv.FormatInt(n, 10) + " bytes"
 }

@@ -4,13 +4,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"chronik/actors/broker"
+	"chronik/cluster/gossip"
 	"chronik/cluster/groupfsm"
 	"chronik/cmd/chronik/internal/cli"
 )
@@ -124,4 +130,50 @@ func (s *settings) brokerConfig(logOut io.Writer) (broker.Config, error) {
 		return cfg, &cli.UsageError{Err: err}
 	}
 	return cfg, hostErr
+}
+
+// elsewhere is an address in no network (RFC 5737). The route to it is the default route.
+var elsewhere = net.IPv4(192, 0, 2, 1)
+
+// ensureHost binds the listeners that have no configured address to the address at which the nodes
+// of --join reach this machine. Its error is not a usage error: the network may not be up yet.
+func ensureHost(cfg *broker.Config) error {
+	if cfg.RaftAddr != "" && cfg.GossipAddr != "" && (cfg.KafkaAddr != "" || len(cfg.Listeners) > 0) || !slices.ContainsFunc(cfg.Join, cli.IsRemote) {
+		return nil
+	}
+	// If --join names only this machine, an address that is configured for other nodes decides.
+	configured := []string{cfg.GossipAddr, cfg.RaftAddr, cfg.AdvertiseGossipAddr, cfg.AdvertiseRaftAddr}
+	ip, guessed, err := gossip.OwnAddress(slices.Concat(cfg.Join, configured), elsewhere)
+	if err != nil {
+		return fmt.Errorf("no address of this machine leads to the nodes of --join; start again when the network is up, "+
+			"or set --kafka-addr, --raft-addr and --gossip-addr: %w", err)
+	}
+	host := ip.String()
+	if guessed {
+		cfg.Logger.Warn().Str("address", host).
+			Msg("--join does not determine which of this machine's addresses to listen on; set --gossip-addr if this one is wrong")
+	}
+	for addr, port := range map[*string]string{&cfg.KafkaAddr: "9092", &cfg.RaftAddr: "9192", &cfg.GossipAddr: "9193"} {
+		if *addr == "" {
+			*addr = net.JoinHostPort(host, port)
+		}
+	}
+	return nil
+}
+
+// defaultAudit turns the audit log on for a new secured node, and for a node that had it on before.
+func (s *settings) defaultAudit(o *origins) error {
+	if source, given := o.from["audit"]; given {
+		if !s.node.Audit.Enabled && s.node.AuditLog != "" {
+			return cli.Usagef("%s turns the audit log off, and --audit-log names a file for it: remove one of them", source)
+		}
+		return nil
+	}
+	_, identityErr := os.Stat(filepath.Join(s.node.DataDir, broker.IdentityFile))
+	if dir, err := os.Stat(filepath.Join(s.node.DataDir, broker.AuditDir)); err == nil && dir.IsDir() {
+		s.node.Audit.Enabled, o.from["audit"] = true, "the data directory"
+	} else if errors.Is(identityErr, fs.ErrNotExist) && (s.secured() || len(s.superUsers) > 0) {
+		s.node.Audit.Enabled, o.from["audit"] = true, "a new secured node"
+	}
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"strings"
 
@@ -13,6 +14,29 @@ import (
 	"chronik/actors/broker"
 	"chronik/cmd/chronik/internal/cli"
 )
+
+// notifyState calls notify and logs a failure, which does not affect the node.
+func notifyState(cfg broker.Config, state string) {
+	if err := notify(state); err != nil {
+		cfg.Logger.Warn().Err(err).Msg("cannot notify the service manager")
+	}
+}
+
+// notify sends a state to the service manager, as sd_notify(3) does. Without a service manager it
+// does nothing.
+func notify(state string) error {
+	socket := os.Getenv("NOTIFY_SOCKET")
+	if socket == "" {
+		return nil
+	}
+	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: socket, Net: "unixgram"})
+	if err != nil {
+		return err
+	}
+	defer conn.Close() //nolint:errcheck // a datagram is gone by then
+	_, err = conn.Write([]byte(state))
+	return err
+}
 
 // withFailureMarker runs a node, and breaks the restart loop of a process manager that cannot tell
 // exit codes apart, such as Docker. A storage failure is recorded in the marker file. The next start

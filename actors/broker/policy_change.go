@@ -27,7 +27,9 @@ func (port policyPort) Policy() (*adminapi.AccessPolicy, error) {
 	}
 	for _, n := range image.Brokers() {
 		if f := n.AccessFlags(); f.IsSet() {
-			out.Flags = append(out.Flags, adminapi.PolicyFlags{Node: n.ID, SuperUsers: append([]string{}, f.SuperUsers...), AllowIfNoACL: f.AllowIfNoACL})
+			out.Flags = append(out.Flags, adminapi.PolicyFlags{
+				Node: n.ID, Label: n.Label, SuperUsers: append([]string{}, f.SuperUsers...), AllowIfNoACL: f.AllowIfNoACL,
+			})
 		}
 	}
 	return out, nil

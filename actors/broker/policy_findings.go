@@ -71,7 +71,7 @@ func flagWeaknesses(image *metafsm.Image, p *authz.Policy) []doctor.Weakness {
 			return !slices.Contains(f.SuperUsers, user) && !slices.Contains(overrides.Added, user)
 		})
 		if !p.Enforced || extra || missing || f.AllowIfNoACL && !p.AllowIfNoACL {
-			nodes = append(nodes, fmt.Sprintf("node %d has super users %s and allow-everyone-if-no-acl-found=%t", n.ID, listOrNone(f.SuperUsers), f.AllowIfNoACL))
+			nodes = append(nodes, fmt.Sprintf("node %s has super users %s and allow-everyone-if-no-acl-found=%t", n.Display(), listOrNone(f.SuperUsers), f.AllowIfNoACL))
 		}
 	}
 	if len(nodes) == 0 {

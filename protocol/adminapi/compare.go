@@ -33,10 +33,11 @@ type Comparison struct {
 
 // ComparedReplica is a replica in a comparison. A replica that did not respond is not compared.
 type ComparedReplica struct {
-	Node     int32  `json:"node"`      // broker id
-	LogStart *int64 `json:"log_start"` // log start offset
-	End      *int64 `json:"end"`       // end offset that the replica has applied
-	Error    string `json:"error"`     // why the replica was not compared; empty if it was
+	Node     int32  `json:"node"`            // broker id
+	Label    string `json:"label,omitempty"` // configured name of the node, if it has one
+	LogStart *int64 `json:"log_start"`       // log start offset
+	End      *int64 `json:"end"`             // end offset that the replica has applied
+	Error    string `json:"error"`           // why the replica was not compared; empty if it was
 }
 
 // Difference is a range of offsets in which replicas differ.

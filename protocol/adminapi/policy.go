@@ -14,6 +14,7 @@ type AccessPolicy struct {
 // PolicyFlags are the access settings that a node was started with.
 type PolicyFlags struct {
 	Node         int32    `json:"node"`                           // broker id
+	Label        string   `json:"label,omitempty"`                // configured name of the node, if it has one
 	SuperUsers   []string `json:"super_users"`                    // principals that need no ACLs
 	AllowIfNoACL bool     `json:"allow_everyone_if_no_acl_found"` // resources without ACLs are open to everyone
 }

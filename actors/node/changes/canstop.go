@@ -93,6 +93,9 @@ type stopFacts struct {
 // judge checks every shard that has a replica on the node.
 func (f *stopFacts) judge() *adminapi.StopCheck {
 	out := &adminapi.StopCheck{Node: f.node, Reasons: []string{}, Warnings: []string{}}
+	if b := f.image.Broker(f.node); b != nil {
+		out.Label = b.Label
+	}
 	var single, unknown, short []uint64
 	var lacking []int32
 	for _, s := range f.image.Shards() {

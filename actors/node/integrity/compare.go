@@ -186,7 +186,7 @@ func (c *comparison) bounds(ctx context.Context, q adminapi.CompareQuery, nodes 
 	resps, errs := c.each(ctx, nodes, sumsRequest{})
 	from, end := q.From, int64(-1)
 	for i, n := range nodes {
-		r := adminapi.ComparedReplica{Node: n.ID}
+		r := adminapi.ComparedReplica{Node: n.ID, Label: n.Label}
 		if errs[i] != nil {
 			r.Error = errs[i].Error()
 		} else {

@@ -3,6 +3,7 @@ package admin
 import (
 	"time"
 
+	"chronik/actors/health/doctor"
 	"chronik/protocol/text"
 )
 
@@ -70,8 +71,12 @@ func (d *pageData) markup() string {
 		m.Add("<section class=\"wrong\"><h2>Cluster status is unavailable</h2><p>%s</p></section>\n", d.Problem)
 	} else {
 		c := d.Cluster
-		m.Add("<p>cluster %s · %s · %s · %s · reported by node %d</p>\n", c.ClusterID,
-			counted(len(c.Nodes), "node"), counted(c.Topics, "topic"), counted(c.Partitions, "partition"), c.Node)
+		names := doctor.Names{}
+		for _, n := range c.Nodes {
+			names[n.ID] = n.Label
+		}
+		m.Add("<p>cluster %s · %s · %s · %s · reported by <bdi>%s</bdi></p>\n", c.ClusterID,
+			counted(len(c.Nodes), "node"), counted(c.Topics, "topic"), counted(c.Partitions, "partition"), names.Nodes(c.Node))
 		d.addFindings(m)
 		d.addNodes(m)
 		d.addGroups(m)

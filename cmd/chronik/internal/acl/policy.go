@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"chronik/actors/health/doctor"
 	"chronik/cmd/chronik/internal/cli"
 	"chronik/protocol/adminapi"
 	"chronik/protocol/text"
@@ -103,7 +104,8 @@ func printPolicy(cmd *cobra.Command, p *adminapi.AccessPolicy, asJSON bool) erro
 		"ACLs enforced: " + enforced, "super users: " + users(p.SuperUsers), fmt.Sprintf("allow everyone if no ACL is found: %t", p.AllowIfNoACL),
 	}
 	for _, n := range p.Flags {
-		lines = append(lines, fmt.Sprintf("flags of node %d: super-users %s, allow-everyone-if-no-acl-found %t", n.Node, users(n.SuperUsers), n.AllowIfNoACL))
+		lines = append(lines, fmt.Sprintf("flags of %s: super-users %s, allow-everyone-if-no-acl-found %t",
+			doctor.Names{n.Node: n.Label}.Nodes(n.Node), users(n.SuperUsers), n.AllowIfNoACL))
 	}
 	o := &p.Overrides
 	if o.Enforce != nil {

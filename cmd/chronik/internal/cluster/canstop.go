@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"chronik/actors/health/doctor"
 	"chronik/cmd/chronik/internal/cli"
 	"chronik/protocol/adminapi"
 	"chronik/protocol/text"
@@ -35,7 +36,7 @@ node: the check fails unless --allow-single-replica is given. In a cluster of tw
 succeeds if the other node is caught up, but only a graceful stop (SIGTERM) lets that
 node continue alone.
 
---json prints an object with node, can_stop, reasons and warnings.`,
+--json prints an object with node, label, can_stop, reasons and warnings.`,
 		Example: `  chronik cluster can-stop 2
   chronik cluster can-stop --wait 1h && systemctl restart chronik`,
 		Args: func(cmd *cobra.Command, a []string) error {
@@ -50,14 +51,15 @@ node continue alone.
 			if err != nil {
 				return err
 			}
+			node := doctor.Names{check.Node: check.Label}.Nodes(check.Node)
 			if !check.CanStop {
-				err = fmt.Errorf("node %d cannot be stopped now: %s", check.Node, strings.Join(check.Reasons, "; "))
+				err = fmt.Errorf("%s cannot be stopped now: %s", node, strings.Join(check.Reasons, "; "))
 			}
 			if f.JSON {
 				return errors.Join(cli.PrintJSON(cmd.OutOrStdout(), check), err)
 			}
 			if err == nil {
-				text.Fprintf(cmd.OutOrStdout(), "node %d can be stopped\n", check.Node)
+				text.Fprintf(cmd.OutOrStdout(), "%s can be stopped\n", node)
 			}
 			for _, warning := range check.Warnings {
 				text.Fprintf(cmd.ErrOrStderr(), "warning: %s\n", warning)

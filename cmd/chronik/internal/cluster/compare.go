@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"chronik/actors/health/doctor"
 	"chronik/actors/runtime"
 	"chronik/cmd/chronik/internal/cli"
 	"chronik/protocol/adminapi"
@@ -189,8 +190,12 @@ func answered(c *adminapi.Comparison) (nodes []int32) {
 
 // results describes a comparison, one line for each difference.
 func results(c *adminapi.Comparison) (lines []string) {
+	names := doctor.Names{}
+	for _, r := range c.Replicas {
+		names[r.Node] = r.Label
+	}
 	for _, d := range c.Differences {
-		line := fmt.Sprintf("DIFFERENT on %s in %d-%d", cli.JoinInts(d.Nodes), d.From, d.To)
+		line := fmt.Sprintf("DIFFERENT on %s in %d-%d", names.Nodes(d.Nodes...), d.From, d.To)
 		if len(d.Problems) > 0 {
 			line += ": " + strings.Join(d.Problems, "; ")
 		}
@@ -198,7 +203,7 @@ func results(c *adminapi.Comparison) (lines []string) {
 	}
 	for _, r := range c.Replicas {
 		if r.Error != "" {
-			lines = append(lines, fmt.Sprintf("NOT COMPARED with node %d: %s", r.Node, r.Error))
+			lines = append(lines, fmt.Sprintf("NOT COMPARED with %s: %s", names.Nodes(r.Node), r.Error))
 		}
 	}
 	if len(lines) > 0 {

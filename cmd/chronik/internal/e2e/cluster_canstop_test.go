@@ -19,7 +19,7 @@ func TestCanStopExitCode(t *testing.T) {
 	t.Parallel()
 	const (
 		yes = `{"node":2,"can_stop":true,"reasons":[],"warnings":[]}`
-		no  = `{"node":2,"can_stop":false,"reasons":["shards 4 would have no quorum"],"warnings":[]}`
+		no  = `{"node":2,"label":"b","can_stop":false,"reasons":["shards 4 would have no quorum"],"warnings":[]}`
 	)
 	type response struct {
 		status int
@@ -41,7 +41,7 @@ func TestCanStopExitCode(t *testing.T) {
 	const self, named = "allow_single_replica=false", "allow_single_replica=true&node=b"
 	r := chronik(t, "", "cluster", "can-stop", "b", "--allow-single-replica", "--json", mock(named, response{200, yes}))
 	require.True(t, into[adminapi.StopCheck](t, r).CanStop)
-	chronik(t, "", "cluster", "can-stop", mock(self, response{200, no}, response{200, yes})).fails(t, cli.ExitFailure, "shards 4 would have no quorum")
+	chronik(t, "", "cluster", "can-stop", mock(self, response{200, no}, response{200, yes})).fails(t, cli.ExitFailure, "node 2 (b) cannot be stopped now: shards 4 would have no quorum")
 	chronik(t, "", "cluster", "can-stop", "--wait=1m", mock(self, response{503, `{"error":"starting"}`}, response{200, no}, response{200, yes})).ok(t)
 	chronik(t, "", "cluster", "can-stop", "--wait=1h", mock(self, response{409, `{"error":"there is no node"}`})).fails(t, cli.ExitFailure, "there is no node")
 	chronik(t, "", "cluster", "can-stop", "--wait=1h", mock(self, response{405, ""})).fails(t, cli.ExitFailure, "older version")

@@ -164,7 +164,7 @@ func TestClusterCompare(t *testing.T) {
 		end := int64(20)
 		return adminapi.Comparison{
 			Topic: "t", Partition: 1, From: from, To: to, End: end, Done: done,
-			Replicas: []adminapi.ComparedReplica{{Node: 1, LogStart: new(int64), End: &end}, {Node: 2, LogStart: new(int64), End: &end}}, Differences: append([]adminapi.Difference{}, d...),
+			Replicas: []adminapi.ComparedReplica{{Node: 1, LogStart: new(int64), End: &end}, {Node: 2, Label: "n2", LogStart: new(int64), End: &end}}, Differences: append([]adminapi.Difference{}, d...),
 		}
 	}
 	requests := fakeAdmin(t, topics, piece(0, 10, false), 503, piece(10, 20, true))
@@ -175,7 +175,7 @@ func TestClusterCompare(t *testing.T) {
 	differs := adminapi.Difference{From: 3, To: 9, Nodes: []int32{2}, Problems: []string{"node 2: it burns"}}
 	fakeAdmin(t, topics, piece(0, 10, false, differs), piece(10, 20, true))
 	r = chronik(t, "", "cluster", "compare", "t:1")
-	require.Contains(t, r.out, "DIFFERENT on 2 in 3-9: node 2: it burns")
+	require.Contains(t, r.out, "DIFFERENT on node 2 (n2) in 3-9: node 2: it burns")
 	r.fails(t, cli.ExitFailure, "replicas differ, or could not be compared")
 	fakeAdmin(t, topics, piece(0, 10, false, differs), piece(10, 20, true))
 	r = chronik(t, "", "cluster", "compare", "t:1", "--json")

@@ -84,7 +84,7 @@ func (c *Coordinator) offsetCommit(call Call, r *kmsg.OffsetCommitRequest) {
 			if r.Version >= 6 {
 				o.LeaderEpoch = p.LeaderEpoch
 			}
-			w.add(g, topic, p.Partition, o, c.checkCommit(topic, code, p.Partition, p.Metadata), &resp.Topics[i].Partitions[j].ErrorCode)
+			c.addOffset(&w, g, topic, p.Partition, o, c.checkCommit(topic, code, p.Partition, p.Metadata), &resp.Topics[i].Partitions[j].ErrorCode)
 		}
 	}
 	c.writeOffsets(g, call.Token, resp, &w)
@@ -110,7 +110,7 @@ func (c *Coordinator) txnOffsetCommit(call Call, r *kmsg.TxnOffsetCommitRequest)
 			if r.Version >= 2 {
 				o.LeaderEpoch = p.LeaderEpoch
 			}
-			w.add(g, topic, p.Partition, o, c.checkCommit(topic, code, p.Partition, p.Metadata), &resp.Topics[i].Partitions[j].ErrorCode)
+			c.addOffset(&w, g, topic, p.Partition, o, c.checkCommit(topic, code, p.Partition, p.Metadata), &resp.Topics[i].Partitions[j].ErrorCode)
 		}
 	}
 	if len(w.records) > 0 {
@@ -133,10 +133,11 @@ type offsetWrite struct {
 	codes   []*int16
 }
 
-// add stores a partition's error code in the response and, if that is 0, adds its record.
-func (w *offsetWrite) add(g *group, topic resolved, partition int32, o Offset, code int16, answer *int16) {
+// addOffset stores a partition's error code in the response and, if that is 0, adds its record.
+func (c *Coordinator) addOffset(w *offsetWrite, g *group, topic resolved, partition int32, o Offset, code int16, answer *int16) {
 	if *answer = code; code == codeNone {
 		o.TopicID = topic.id
+		c.noteCommit(g, TopicPartition{topic.name, partition}, o.Offset)
 		w.records = append(w.records, offsetRecord(g.id, TopicPartition{topic.name, partition}, o))
 		w.codes = append(w.codes, answer)
 	}

@@ -83,16 +83,17 @@ type write struct {
 // Coordinator decides for the groups of one partition while its node leads
 // the partition. It reads the State and never changes it.
 type Coordinator struct {
-	cfg    Config
-	state  *State
-	topics Topics
-	groups map[string]*group
-	out    Effects
-	day    int64 // how far the wall clock is ahead; see SetAhead
-	ahead  int64 // how far record timestamps are ahead
-	known  bool  // see TopicsKnown
-	size   int64 // see Size
-	doubt  bool  // the current fetch met an offset whose topic may or may not exist
+	cfg     Config
+	state   *State
+	topics  Topics
+	groups  map[string]*group
+	out     Effects
+	day     int64 // how far the wall clock is ahead; see SetAhead
+	ahead   int64 // how far record timestamps are ahead
+	known   bool  // see TopicsKnown
+	size    int64 // see Size
+	sinceMs int64 // when the leadership began
+	doubt   bool  // the current fetch met an offset whose topic may or may not exist
 }
 
 // NewCoordinator builds the coordinator at the start of a leadership, when
@@ -100,7 +101,7 @@ type Coordinator struct {
 // must have its defaults. The effects may hold timers and, for groups over
 // the size limit, nothing else.
 func NewCoordinator(cfg Config, state *State, topics Topics, nowMs int64) (*Coordinator, Effects) {
-	c := &Coordinator{cfg: cfg, state: state, topics: topics, groups: map[string]*group{}}
+	c := &Coordinator{cfg: cfg, state: state, topics: topics, groups: map[string]*group{}, sinceMs: nowMs}
 	for _, id := range state.Groups() {
 		g := groupFromMetadata(id, state.Metadata(id), nowMs)
 		c.groups[id] = g
@@ -311,6 +312,7 @@ func (c *Coordinator) due(a *alarm, t Timer, nowMs int64) bool {
 
 // touch renews a member's session.
 func (c *Coordinator) touch(g *group, m *member, nowMs int64) {
+	m.heardMs = nowMs
 	c.arm(&m.session, nowMs+int64(m.sessionMs), Timer{Kind: TimerSession, Group: g.id, Member: m.id})
 }
 

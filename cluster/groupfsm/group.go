@@ -22,6 +22,10 @@ const (
 	Stable
 	// Dead is gone.
 	Dead
+	// Assigning is a consumer group whose target assignment is older than its group epoch.
+	Assigning
+	// Reconciling is a consumer group with members that have not reached their targets.
+	Reconciling
 )
 
 // String returns Kafka's name for the state, as in DescribeGroups.
@@ -37,6 +41,10 @@ func (s GroupState) String() string {
 		return "Stable"
 	case Dead:
 		return "Dead"
+	case Assigning:
+		return "Assigning"
+	case Reconciling:
+		return "Reconciling"
 	default:
 		return "Unknown"
 	}
@@ -68,6 +76,8 @@ type member struct {
 	sync        *parked // waits for the leader's assignment
 	isNew       bool    // has not yet received its ID in a JoinGroup response
 	session     alarm
+	joinedMs    int64
+	heardMs     int64 // when the session was last renewed
 }
 
 // protocolsFrom returns what a JoinGroup offers.
@@ -127,6 +137,8 @@ type group struct {
 	inFlight     *write
 	size         int64 // see Coordinator.Size
 	resized      bool  // size must be recomputed
+	history      history
+	still        map[TopicPartition]standstill
 }
 
 func newGroup(id string, stampMs int64) *group {

@@ -127,6 +127,7 @@ func (c *Coordinator) joinTimeout(g *group, nowMs int64) {
 func (c *Coordinator) completeJoin(g *group, nowMs int64, done completion) {
 	for _, v := range slices.Backward(g.members) {
 		if m := v; m.join == nil && m.instanceID == nil {
+			c.note(g, m, ReasonRebalanceTimeout, nil, nowMs)
 			c.removeMember(g, m)
 		}
 	}
@@ -144,6 +145,7 @@ func (c *Coordinator) completeJoin(g *group, nowMs int64, done completion) {
 	if len(g.members) == 0 {
 		g.protocol, g.leader = "", ""
 		g.transition(Empty, c.stampMs(nowMs))
+		g.history.settled(c.wallMs(nowMs))
 		c.writeEmpty(g, done)
 		return
 	}
@@ -184,6 +186,7 @@ func (c *Coordinator) syncTimeout(g *group, nowMs int64) {
 	}
 	for _, v := range slices.Backward(g.members) {
 		if _, ok := g.pendingSync[v.id]; ok {
+			c.note(g, v, ReasonRebalanceTimeout, nil, nowMs)
 			c.removeMember(g, v)
 		}
 	}
@@ -211,6 +214,7 @@ func (c *Coordinator) sessionTimeout(g *group, t Timer, nowMs int64) {
 		c.touch(g, m, nowMs)
 		return
 	}
+	c.note(g, m, ReasonSessionTimeout, nil, nowMs)
 	c.removeMember(g, m)
 	c.afterRemoval(g, nowMs, nil)
 }

@@ -72,6 +72,7 @@ func (c *Coordinator) writeAssignment(g *group, nowMs int64, given []kmsg.SyncGr
 	w := &write{
 		applied: func(nowMs int64) {
 			g.transition(Stable, g.stateMs) // as recorded
+			g.history.settled(c.wallMs(nowMs))
 			for _, m := range g.members {
 				m.assignment = assignment[m.id]
 				if m.sync != nil {

@@ -137,7 +137,7 @@ type group struct {
 	inFlight     *write
 	size         int64 // see Coordinator.Size
 	resized      bool  // size must be recomputed
-	history      history
+	history      changes
 	still        map[TopicPartition]standstill
 }
 

@@ -46,10 +46,10 @@ type Change struct {
 	RebalanceMs int64
 }
 
-// history holds a group's latest changes, oldest first. It exists only in the leader's memory.
-type history []Change
+// changes holds a group's latest changes, oldest first. It exists only in the leader's memory.
+type changes []Change
 
-func (h *history) add(change Change) {
+func (h *changes) add(change Change) {
 	for _, s := range []*string{&change.Detail, &change.Member, &change.InstanceID, &change.ClientID, &change.ClientHost} {
 		if len(*s) > historyTextBytes {
 			*s = strings.Clone(strings.ToValidUTF8((*s)[:historyTextBytes], ""))
@@ -66,7 +66,7 @@ func (h *history) add(change Change) {
 }
 
 // settled ends the rebalance of all open changes.
-func (h history) settled(wallMs int64) {
+func (h changes) settled(wallMs int64) {
 	for i := len(h) - 1; i >= 0 && h[i].RebalanceMs < 0; i-- {
 		h[i].RebalanceMs = max(wallMs-h[i].AtMs, 0)
 	}

@@ -145,7 +145,7 @@ func (r *restorer) prepare(ctx context.Context) error {
 			verb(len(taken), "topic already exists", "topics already exist"), strings.Join(taken, ", "))
 	}
 	for _, g := range r.manifest.Groups {
-		if _, err := cli.OffsetsBefore(ctx, r.admin, r.opts.Prefix+g.Name); err != nil {
+		if _, err := cli.OffsetsBefore(ctx, r.client, r.opts.Prefix+g.Name); err != nil {
 			return err
 		}
 	}

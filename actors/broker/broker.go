@@ -40,6 +40,7 @@ type Addrs struct {
 type Broker struct {
 	cfg      Config
 	log      zerolog.Logger
+	logLevel logLevel
 	registry *prometheus.Registry
 	addrs    Addrs
 
@@ -92,7 +93,8 @@ func Start(ctx context.Context, cfg Config) (*Broker, error) {
 }
 
 func startOnce(ctx context.Context, cfg Config) (*Broker, error) {
-	b := &Broker{cfg: cfg, log: cfg.Logger, registry: prometheus.NewRegistry(), fatal: make(chan error, 1)}
+	b := &Broker{cfg: cfg, registry: prometheus.NewRegistry(), fatal: make(chan error, 1)}
+	b.log = b.logLevel.control(&cfg.Logger)
 	b.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	ctx, b.abortStart = context.WithCancelCause(ctx)
 	defer b.abortStart(nil)

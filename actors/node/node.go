@@ -46,6 +46,8 @@ type Node struct {
 	Table   partition.Table // partitions hosted here
 	Moving  *mover.Shards   // local sources and targets of partition moves
 
+	retention, cleaner core.Actor
+
 	changes  changes.Runner
 	settings Settings
 	ports    core.Ports

@@ -55,6 +55,7 @@ const (
 	KindRotateSecrets   Kind = 52
 	KindSetAccessPolicy Kind = 56
 	KindSetFirstUser    Kind = 57
+	KindSetConfig       Kind = 58
 )
 
 // newCommand returns an empty command of a kind, or nil if there is none.
@@ -124,6 +125,8 @@ func newCommand(k Kind) Command {
 		return &SetAccessPolicy{}
 	case KindSetFirstUser:
 		return &SetFirstUser{}
+	case KindSetConfig:
+		return &SetConfig{}
 	default:
 		return nil
 	}

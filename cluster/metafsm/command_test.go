@@ -22,6 +22,7 @@ func samples() []Command {
 		&CordonBroker{ID: 3, Cordoned: true},
 		&LabelBroker{ID: 3, Label: "db3"},
 		&SetBrokerConfig{ID: 3, Set: []Override{{"a", "b"}}, Unset: []string{"c"}, Replace: true},
+		&SetConfig{Resource: GroupResource, Name: "g", Set: []Override{{"a", "b"}}, Unset: []string{"c"}, Replace: true},
 		&SetCredentials{
 			Set: []Credential{{User: "u", Mechanism: 1, Iterations: 4096, Salt: "s", StoredKey: "k", ServerKey: "\xff"}}, Delete: []CredentialKey{{"v", 2}}, Seed: "x",
 		},

@@ -27,6 +27,9 @@ type Image struct {
 	decoySeed   Secret
 	acls        *authz.Rules // nil: none
 	access      access
+
+	defaults     *Defaults // nil: none
+	groupConfigs trie[string, *GroupConfig]
 }
 
 // counters holds the next IDs to assign. They never decrease.

@@ -42,7 +42,7 @@ func (e *SnapshotError) Unwrap() error { return e.Err }
 // immutable, so this may run beside Apply.
 func (i *Image) AppendSnapshot(dst []byte) []byte {
 	x := newWriter()
-	x.top(&state{image: i, topics: i.SortedTopics(), acls: i.acls.All()})
+	x.top(&state{image: i, topics: i.SortedTopics(), acls: i.acls.All(), defaults: i.Defaults().Overrides, groupConfigs: i.GroupConfigs()})
 	start := len(dst)
 	dst = append(dst, snapshotMagic...)
 	dst = binary.BigEndian.AppendUint16(dst, snapshotFormat)
@@ -109,6 +109,9 @@ type state struct {
 	image  *Image
 	topics []*Topic // sorted by name
 	acls   []*authz.ACL
+
+	defaults     []Override
+	groupConfigs []*GroupConfig // sorted by name
 }
 
 func (s *state) fields(x *codec) {
@@ -132,6 +135,10 @@ func (s *state) fields(x *codec) {
 	}
 	if x.level >= accessLevel {
 		x.record(&i.access)
+	}
+	if x.level >= ConfigLevel {
+		list(x, &s.defaults, recordOf[Override])
+		list(x, &s.groupConfigs, pointerTo[GroupConfig])
 	}
 }
 

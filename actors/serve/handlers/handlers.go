@@ -21,6 +21,7 @@ import (
 	"chronik/cluster/authz"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"
+	"chronik/cluster/topicconfig"
 	"chronik/protocol"
 )
 
@@ -67,6 +68,8 @@ type Config struct {
 	DataDir string
 	// BrokerConfigs are the broker's settings for DescribeConfigs, by name.
 	BrokerConfigs map[string]string
+	// Consumer has the bounds of group configurations.
+	Consumer topicconfig.Consumer
 	// BackupSecrets returns the secrets that decrypt credentials in backups. The first one
 	// encrypts. It may be nil.
 	BackupSecrets func() []metafsm.Secret
@@ -98,6 +101,8 @@ type Options struct {
 	// DiskUsage returns the total and usable bytes of the data directory's disk; ok is false if
 	// they are unknown.
 	DiskUsage func() (total, usable int64, ok bool)
+	// LogLevel is the level of the root logger. It may be nil.
+	LogLevel LogLevel
 	// Now is the clock.
 	Now        func() time.Time
 	Audit      *audit.Log // may be nil

@@ -50,7 +50,7 @@ func mayCreate(q *kmsg.MetadataRequest) bool { return q.Version < 4 || q.AllowAu
 // An unknown id cannot be authorized, so it is removed too: a later image might have it.
 func (h *Handler) authorizeMetadata(a *permissions, q *kmsg.MetadataRequest) (hidden []kmsg.MetadataResponseTopic, missing []string) {
 	image := h.opts.Metadata.Image()
-	creates := h.opts.Config.AutoCreateTopics && mayCreate(q)
+	creates := image.Defaults().AutoCreateTopics.Or(h.opts.Config.AutoCreateTopics) && mayCreate(q)
 	q.Topics, _ = splitIf(q.Topics, func(t *kmsg.MetadataRequestTopic) bool {
 		name := orElse(t.Topic, "")
 		byID := t.TopicID != (metafsm.TopicID{})

@@ -22,6 +22,7 @@ import (
 	"chronik/actors/serve/conn"
 	"chronik/actors/serve/handlers"
 	"chronik/actors/serve/httpapi"
+	"chronik/actors/serve/quota"
 	"chronik/actors/serve/sasl/oauth"
 	"chronik/cluster/metafsm"
 )
@@ -52,6 +53,7 @@ type Broker struct {
 	policy  policyState
 	audit   *audit.Log      // nil if the audit log is off
 	tokens  *oauth.Verifier // nil without OAuth
+	quotas  *quota.Manager
 	chaos   seams
 	memory  doctor.Memory // see memoryFacts
 
@@ -100,6 +102,7 @@ func startOnce(ctx context.Context, cfg Config) (*Broker, error) {
 	defer b.abortStart(nil)
 	b.openSeams()
 	b.node = node.New(b.ports(), b.settings())
+	b.quotas = b.newQuotas()
 	if err := b.startUnlessHalted(ctx); err != nil {
 		err = b.startError(err)
 		b.abandon()

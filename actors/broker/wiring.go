@@ -103,4 +103,5 @@ func (b *Broker) facts(f *doctor.Facts) {
 	}
 	f.Credits.InUse, f.Certificates = b.servers.budget.InUse(), b.certFacts()
 	f.Memory, f.Weaknesses = b.memoryFacts(), b.weaknesses()
+	f.Throttled = b.quotas.Throttled()
 }

@@ -56,6 +56,7 @@ const (
 	KindSetAccessPolicy Kind = 56
 	KindSetFirstUser    Kind = 57
 	KindSetConfig       Kind = 58
+	KindAlterQuotas     Kind = 59
 )
 
 // newCommand returns an empty command of a kind, or nil if there is none.
@@ -127,6 +128,8 @@ func newCommand(k Kind) Command {
 		return &SetFirstUser{}
 	case KindSetConfig:
 		return &SetConfig{}
+	case KindAlterQuotas:
+		return &AlterQuotas{}
 	default:
 		return nil
 	}

@@ -27,6 +27,7 @@ import (
 	"chronik/cmd/chronik/internal/group"
 	"chronik/cmd/chronik/internal/produce"
 	"chronik/cmd/chronik/internal/profile"
+	"chronik/cmd/chronik/internal/quota"
 	"chronik/cmd/chronik/internal/secure"
 	"chronik/cmd/chronik/internal/sim"
 	"chronik/cmd/chronik/internal/start"
@@ -75,6 +76,7 @@ Exit codes: 0 success, 1 failure, 2 usage error, 74 storage failure of the node.
 		newMan(),
 		produce.Command(),
 		profile.Command(),
+		quota.Command(),
 		secure.Command(),
 		sim.Command(),
 		start.Command(chaos.OwnProcess{}),

@@ -82,3 +82,17 @@ func (c *Coordinator) note(g *group, m *member, reason Reason, detail *string, n
 		Member: m.id, InstanceID: deref(m.instanceID), ClientID: m.clientID, ClientHost: m.clientHost,
 	})
 }
+
+// noteConsumer adds a change that a member of a consumer group caused, once the open batch has applied.
+func (c *Coordinator) noteConsumer(g *group, m *consumer, meta *memberValue, reason Reason, detail *string, nowMs int64) {
+	c.noteGroup(g, reason, deref(detail), nowMs)
+	change := &g.batch.changes[len(g.batch.changes)-1]
+	change.Member, change.InstanceID, change.ClientID, change.ClientHost = m.id, meta.InstanceID, meta.ClientID, meta.ClientHost
+	change.Owned = c.topicPartitions(m.current.Assigned, m.current.Revoking)
+}
+
+// noteGroup is noteConsumer for a change that no member caused.
+func (c *Coordinator) noteGroup(g *group, reason Reason, detail string, nowMs int64) {
+	b := g.open()
+	b.changes = append(b.changes, Change{AtMs: c.wallMs(nowMs), Reason: reason, Detail: detail, Epoch: g.consumer.epoch.Epoch})
+}

@@ -107,7 +107,11 @@ func (c *Coordinator) Inspect(groupID string, nowMs int64) (Inspection, bool) {
 	out := Inspection{
 		Group: groupID, History: slices.Clone(g.history), WatchedSinceMs: c.wallMs(c.sinceMs), NowMs: c.wallMs(nowMs),
 	}
-	c.inspectClassic(g, &out)
+	if g.consumer != nil {
+		c.inspectConsumers(g, &out)
+	} else {
+		c.inspectClassic(g, &out)
+	}
 	for _, tp := range c.state.Offsets(groupID) {
 		if c.isOutdated(groupID, tp) {
 			continue

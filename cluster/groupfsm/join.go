@@ -33,6 +33,10 @@ func (c *Coordinator) joinGroup(call Call, r *kmsg.JoinGroupRequest) {
 	}
 	ps := protocolsFrom(r)
 	switch {
+	case g.consumer != nil && g.headcount() == 0:
+		c.joinEmptyConsumerGroup(g, call, r)
+	case g.consumer != nil:
+		c.joinConsumerGroup(g, call, r)
 	case !c.accepts(g, r.MemberID):
 		if m := g.member(r.MemberID); m != nil {
 			c.removeMember(g, m)

@@ -16,6 +16,10 @@ func (c *Coordinator) leaveGroup(call Call, r *kmsg.LeaveGroupRequest) {
 		return
 	}
 	g := c.lookup(r.Group, call.NowMs)
+	if g != nil && g.consumer != nil {
+		c.leaveConsumerGroup(g, call, r)
+		return
+	}
 	removed := false
 	if r.Version < 3 {
 		resp.ErrorCode, removed = c.leave(g, &kmsg.LeaveGroupRequestMember{MemberID: r.MemberID}, call)

@@ -12,8 +12,7 @@ func (done completion) run(code int16) {
 	}
 }
 
-// lookup returns a group, and loads it if it exists only in the log. A write with an unknown
-// outcome may have created it.
+// lookup returns a group, and loads it if it exists only in the log.
 func (c *Coordinator) lookup(id string, nowMs int64) *group {
 	g := c.groups[id]
 	if g == nil && c.state.has(id) {
@@ -21,6 +20,10 @@ func (c *Coordinator) lookup(id string, nowMs int64) *group {
 		c.groups[id] = g
 		for _, m := range g.members {
 			c.touch(g, m, nowMs)
+		}
+		if logged := c.state.consumerGroup(id); logged != nil {
+			g.resetClassic()
+			c.loadDraft(g, logged, nowMs)
 		}
 		c.measure(g)
 	}
@@ -152,7 +155,7 @@ func (c *Coordinator) completeJoin(g *group, nowMs int64, done completion) {
 	g.protocol = g.selectProtocol()
 	g.transition(CompletingRebalance, c.stampMs(nowMs))
 	for _, m := range g.members {
-		g.pendingSync[m.id] = struct{}{}
+		g.pendingSync[m.id], m.oldEpoch = struct{}{}, 0
 		if m.join == nil {
 			continue
 		}

@@ -77,3 +77,11 @@ func (s *Settings) validate() error {
 	}
 	return nil
 }
+
+// settings returns a group's current settings. They are valid until the next call.
+func (c *Coordinator) settings(group string) *Settings {
+	if c.current = c.cfg.Consumer; c.cfg.Lookup != nil {
+		c.cfg.Lookup(group, &c.current)
+	}
+	return &c.current
+}

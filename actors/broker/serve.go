@@ -90,6 +90,7 @@ func (b *Broker) serveKafka() {
 		},
 		Metadata: metadataPort{b.node.Node}, Partitions: &b.node.Table, Leaders: &b.node.Leaders, Shards: shardsPort{b.node.Node}, Controller: b.node.ControllerID,
 		Settling:     b.node.Settling,
+		Quotas:       b.quotas,
 		DiskUsage:    b.diskUsage,
 		LogLevel:     &b.logLevel,
 		Coordinators: b.node.Coordinators.Groups, Transactions: b.node.Coordinators.Txns,
@@ -105,7 +106,7 @@ func (b *Broker) serveKafka() {
 		}
 		s := conn.NewServer(conn.Options{
 			Name: l.Name, TLS: b.clientTLS(l), Login: l.usesSASL(), FrameBytesMax: b.requestBytesMax(), CutBytesMax: kafkaRequestMax,
-			ConnsMax: conns, Weigh: handlers.Weigh,
+			ConnsMax: conns, Weigh: handlers.Weigh, Connect: b.quotas.Connect, Unmuted: handlers.Unmuted,
 			Faults: b.chaos.conns, Logger: b.log.With().Str("component", "conn").Logger(),
 		}, ln, handler, budget, metrics)
 		b.servers.kafka = append(b.servers.kafka, s)

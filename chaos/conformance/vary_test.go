@@ -83,6 +83,9 @@ func vary(v reflect.Value, path string, at place, out *[]variant) {
 		for _, n := range numbers(path, v.Type().Bits()) {
 			set(number(n), n)
 		}
+	case reflect.Float64:
+		set("-1", -1)
+		set("1e30", 1e30)
 	default:
 		panic("a request with a " + v.Kind().String())
 	}

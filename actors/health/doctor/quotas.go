@@ -2,8 +2,10 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 
+	metering "chronik/actors/serve/quota"
 	"chronik/cluster/quota"
 	"chronik/protocol/adminapi"
 )
@@ -16,14 +18,13 @@ const (
 )
 
 // judgeQuotas reports each quota that holds a client back most of the time, with the client that
-// it throttles most.
+// it has throttled longest. The text has no share, because every change of it would be logged.
 func judgeQuotas(f *Facts) (out []symptom) {
 	seen := make(map[string]bool)
-	for i := range f.Throttled {
-		t := &f.Throttled[i]
-		if t.Share < throttledShare || len(out) == throttledMax {
-			break
-		}
+	clients := slices.DeleteFunc(slices.Clone(f.Throttled), func(t metering.Throttling) bool { return t.Share < throttledShare })
+	slices.SortStableFunc(clients, func(a, b metering.Throttling) int { return a.Since.Compare(b.Since) })
+	for i := 0; i < len(clients) && len(out) < throttledMax; i++ {
+		t := &clients[i]
 		subject := fmt.Sprintf("quota %s of %s", t.Key, t.Entity)
 		if seen[subject] {
 			continue
@@ -35,8 +36,8 @@ func judgeQuotas(f *Facts) (out []symptom) {
 		}
 		out = append(out, symptom{Finding: adminapi.Finding{
 			Kind: adminapi.KindThrottled, Subject: subject, Since: t.Since,
-			Problem: fmt.Sprintf("%s was throttled for %.0f%% of the last minute by %s=%s of %s",
-				client, 100*t.Share, t.Key, strconv.FormatFloat(t.Limit, 'f', -1, 64), t.Entity),
+			Problem: fmt.Sprintf("%s was throttled for at least half of the last minute by %s=%s of %s",
+				client, t.Key, strconv.FormatFloat(t.Limit, 'f', -1, 64), t.Entity),
 			Advice: fmt.Sprintf("if that is not intended, reduce the client's load or run 'chronik quota set %s %s=VALUE'", t.Entity.Flags(), t.Key),
 		}})
 	}

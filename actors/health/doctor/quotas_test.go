@@ -20,7 +20,7 @@ func TestThrottlingIsFound(t *testing.T) {
 		{User: "bob", Key: quota.ConsumerByteRate, Entity: users, Limit: 1, Share: 0.4},
 	}})
 	require.Len(t, found, 2)
-	require.Equal(t, `client "a\n" of user "alice" was throttled for 90% of the last minute by producer_byte_rate=10000000 of user=<default>`, found[0].Problem)
+	require.Equal(t, `client "a\n" of user "alice" was throttled for at least half of the last minute by producer_byte_rate=10000000 of user=<default>`, found[0].Problem)
 	require.Contains(t, found[0].Advice, "'chronik quota set --default-user producer_byte_rate=VALUE'")
 	require.Contains(t, found[1].Problem, "address ::1 was throttled")
 }

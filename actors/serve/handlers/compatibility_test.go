@@ -25,7 +25,6 @@ type unsupported struct {
 func unsupportedAPIs(t *testing.T) []unsupported {
 	t.Helper()
 	all := []unsupported{
-		{names: "Quotas", Reason: "Quotas are not supported."},
 		{names: "^(Consumer|Streams)Group", Reason: "Only the classic group protocol is supported. It is the clients' default."},
 		{names: "Share", Reason: "Share groups are not supported."},
 		{names: "Telemetry", Reason: "Client metrics are not collected."},

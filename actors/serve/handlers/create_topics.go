@@ -36,7 +36,7 @@ func (h *Handler) createTopics(r *conn.Request, req kmsg.Request) kmsg.Response 
 		case !anywhere && !a.may(toCreate, aTopic, t.Topic):
 			res = rejection(kerr.TopicAuthorizationFailed, "Authorization failed.")
 		default:
-			res = h.createRequested(ctx, t, q.ValidateOnly)
+			res = h.mutate(r, t.Topic, createTopicsThrottledFrom, q.ValidateOnly, func() itemResult { return h.createRequested(ctx, t, q.ValidateOnly) })
 		}
 		if out.ErrorCode, out.ErrorMessage = h.report(res); res.err != nil {
 			out.NumPartitions, out.ReplicationFactor = -1, -1

@@ -86,6 +86,7 @@ type connSessions struct{ list []*session }
 type local struct {
 	sessions connSessions
 	topics   topicPermissions
+	meter    *meter // nil until the cluster has quotas
 }
 
 func localOf(c *conn.Conn) *local {

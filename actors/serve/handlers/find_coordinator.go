@@ -77,7 +77,7 @@ func coordinatorPartition(t *metafsm.Topic, key string) *metafsm.Partition {
 
 func (h *Handler) coordinators(r *conn.Request, q *kmsg.FindCoordinatorRequest, keys, hidden []string) *kmsg.FindCoordinatorResponse {
 	resp := q.ResponseKind().(*kmsg.FindCoordinatorResponse)
-	ctx, cancel := within(r, 0)
+	ctx, cancel := context.WithTimeout(r.Conn.Context(), requestTimeout) // not always on the connection's goroutine
 	defer cancel()
 	for _, key := range keys {
 		resp.Coordinators = append(resp.Coordinators, h.coordinatorOf(ctx, r, key, q.CoordinatorType))

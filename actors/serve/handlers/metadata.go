@@ -159,7 +159,7 @@ func (h *Handler) autoCreate(r *conn.Request, names []string) {
 			continue
 		}
 		spec := topicSpec{name: name, partitions: -1, factor: -1}
-		res := h.createTopic(ctx, &spec, false)
+		res := h.mutate(r, name, 0, false, func() itemResult { return h.createTopic(ctx, &spec, false) })
 		h.opts.Audit.AutoCreated(r, name, res.err)
 		if res.err == nil {
 			r.Conn.Logger().Info().Str("topic", name).Msg("topic auto-created")

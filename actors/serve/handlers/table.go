@@ -1,13 +1,14 @@
 package handlers
 
 import (
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"chronik/cluster/groupfsm"
+	"chronik/cluster/metafsm"
 	"chronik/cluster/shardfsm"
 	"chronik/cluster/txnfsm"
 	"chronik/protocol"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Table returns the supported APIs, ordered by key.
@@ -224,8 +225,12 @@ func apis() []API { //nolint:funlen // it is a table
 		},
 		{
 			Key: protocol.DescribeClientQuotas, Min: 0, Max: 1, Needs: []Permission{{toDescribeConfigs, theCluster}}, Whole: true,
-			weight: weightDefault, audit: auditDenials, onTimeout: neverWaits, fail: failTopLevel, sync: (*Handler).describeClientQuotas,
-			Unsupported: "Quotas: the response is always empty.",
+			weight: weightDefault, audit: auditDenials, onTimeout: handlerReports, fail: failTopLevel, sync: (*Handler).describeClientQuotas,
+		},
+		{
+			Key: protocol.AlterClientQuotas, Min: 0, Max: 1, Level: metafsm.QuotaLevel, levelPerItem: true, Needs: []Permission{{toAlterConfigs, theCluster}}, Whole: true,
+			weight: weightQuotas, audit: auditAll(auditAlterClientQuotas), onTimeout: handlerReports, fail: failWith(failAlterClientQuotas), sync: (*Handler).alterClientQuotas,
+			Unsupported: "Host names as ip entities.",
 		},
 		{
 			Key: protocol.DescribeUserScramCredentials, Min: 0, Max: 0, Needs: []Permission{{toDescribe, theCluster}}, Whole: true,

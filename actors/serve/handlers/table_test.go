@@ -162,6 +162,10 @@ func waitingRequest(t *testing.T, key protocol.APIKey, version int16) kmsg.Reque
 		}}
 	case *kmsg.ListConfigResourcesRequest:
 		q.ResourceTypes = nil
+	case *kmsg.DescribeClientQuotasRequest:
+		q.Components = nil
+	case *kmsg.AlterClientQuotasRequest:
+		q.Entries[0].Entity[0].Type, q.Entries[0].Ops = "user", []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: 1}}
 	case *kmsg.DescribeQuorumRequest:
 		q.Topics[0].Topic = quorumTopic
 	}

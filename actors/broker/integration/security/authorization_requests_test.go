@@ -306,6 +306,11 @@ func guardedAdmin() []guardedRequest {
 			return q
 		}),
 		cluster(protocol.DescribeClientQuotas, kmsg.ACLOperationDescribeConfigs, func(string) kmsg.Request { return kmsg.NewPtrDescribeClientQuotasRequest() }),
+		cluster(protocol.AlterClientQuotas, kmsg.ACLOperationAlterConfigs, func(name string) kmsg.Request {
+			q := kmsg.NewPtrAlterClientQuotasRequest()
+			q.Entries = []kmsg.AlterClientQuotasRequestEntry{{Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: &name}}}}
+			return q
+		}),
 		cluster(protocol.DescribeUserScramCredentials, opDescribe, func(string) kmsg.Request { return kmsg.NewPtrDescribeUserSCRAMCredentialsRequest() }),
 		cluster(protocol.AlterUserScramCredentials, opAlter, func(name string) kmsg.Request {
 			q := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()

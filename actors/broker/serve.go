@@ -26,7 +26,7 @@ func (b *Broker) serveAdmin() {
 		Ready: x.NotReady, Serving: x.NotServing, Degraded: b.degraded, Health: x.Unhealthy,
 		Gatherer: b.registry, Cluster: x.Cluster, Diagnosis: x.Diagnosis, PeerDiagnosis: x.PeerDiagnosis, Overview: x.Overview,
 		Change: b.node.Change, CanStop: b.node.CanStop, Chaos: b.chaosAgent, Topics: b.node.Integrity.Topics, Compare: b.node.Integrity.Compare,
-		Invite: b.invite, Rotation: b.rotationStatus, Policies: policyPort{b},
+		Invite: b.invite, Rotation: b.rotationStatus, Policies: policyPort{b}, Group: b.node.Inquirer.Group, GroupFacts: b.node.Inquirer.Facts,
 	})
 	b.servers.admin = httpapi.New(httpapi.Options{
 		Routes: routes, Names: b.hostNames(), Access: b.adminAccess(), ConnsMax: adminConnsMax(maxOpenFiles()),
@@ -97,6 +97,7 @@ func (b *Broker) serveKafka() {
 		Authorizer: b.authorizer, ProducerIDs: &b.node.Coordinators.Txns.IDs, Now: b.node.Clock.Latest, Audit: b.audit, Logger: b.log, Registerer: b.registry,
 	})
 	b.servers.handler = h
+	b.node.Inquirer.Handler.Store(h)
 	metrics := conn.NewMetrics(b.registry)
 	gate := sasl.New(sasl.Options{Next: h, Image: b.node.Image.Load, Mechanisms: b.cfg.Login.Mechanisms, Tokens: b.tokens, Lifetime: b.cfg.Login.Lifetime, Audit: b.audit})
 	for i, ln := range b.servers.kafkaLns {

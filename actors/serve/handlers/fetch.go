@@ -103,7 +103,8 @@ func (h *Handler) fetch(r *conn.Request) error {
 			c.hold(0) // a panic is unwinding
 		}
 	}()
-	deadline := time.Now().Add(time.Duration(c.req.MaxWaitMs) * time.Millisecond)
+	began := time.Now()
+	deadline := began.Add(time.Duration(c.req.MaxWaitMs) * time.Millisecond)
 	for late := false; ; {
 		if len(c.wanted) >= wideFrom {
 			if err := c.turn.take(r.Conn.Context(), h.turns); err != nil {
@@ -126,7 +127,7 @@ func (h *Handler) fetch(r *conn.Request) error {
 		}
 		c.releaseReads()
 	}
-	c.respond(s)
+	c.respond(s, began)
 	c.nameLeaders(c.listener)
 	c.charge(m)
 	sending = true
@@ -517,7 +518,7 @@ func (g *watchGroup) current(i int) int64 {
 
 // respond builds the response: all partitions for a full fetch, the changed ones for an incremental
 // fetch.
-func (c *fetchCall) respond(s *session) {
+func (c *fetchCall) respond(s *session, began time.Time) {
 	c.resp = protocol.FetchResponse{SessionID: s.id, Topics: c.resp.Topics[:0]}
 	kept, failed := 0, false
 	for i, p := range c.wanted {
@@ -531,6 +532,7 @@ func (c *fetchCall) respond(s *session) {
 			p.handle.Traffic.BytesOut.Add(int64(read.Bytes))
 			p.handle.Traffic.RecordsOut.Add(read.Next - p.offset)
 		}
+		c.note(p, out, &c.reads[i], began)
 		if !s.include(p, out, &c.reads[i]) {
 			continue
 		}

@@ -50,7 +50,11 @@ func (h *Handler) findCoordinator(r *conn.Request, req kmsg.Request) {
 func (a *permissions) mayFind(kind int8, key string) bool {
 	switch kind {
 	case groupCoordinator:
-		return a.may(toDescribe, aGroup, key)
+		allowed := a.may(toDescribe, aGroup, key)
+		if allowed && a.h != nil {
+			a.note(&a.h.activity.lookups, toDescribe, aGroup, key)
+		}
+		return allowed
 	case transactionCoordinator:
 		return a.may(toDescribe, aTransaction, key)
 	}

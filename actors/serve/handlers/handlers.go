@@ -127,6 +127,7 @@ type Handler struct {
 	metrics  *metrics
 	sessions sessionIDs
 	missed   *commit.Missed
+	activity activity
 
 	// denials logs only a few ACL denials per minute, because clients retry them.
 	denials zerolog.Logger

@@ -25,7 +25,7 @@ func Command() *cobra.Command {
 		Example: `  chronik group list
   chronik group describe billing
   chronik group reset billing --topic orders --from-beginning`,
-	}, newList(), newDescribe(), newReset(), newDelete())
+	}, newList(), newDescribe(), newHistory(), newReset(), newDelete())
 }
 
 // The group types, named as the values of the consumer setting group.protocol.

@@ -35,6 +35,7 @@ import (
 	"chronik/cmd/chronik/internal/txn"
 	"chronik/cmd/chronik/internal/user"
 	"chronik/cmd/chronik/internal/version"
+	"chronik/cmd/chronik/internal/why"
 )
 
 // Command returns the root command.
@@ -84,6 +85,7 @@ Exit codes: 0 success, 1 failure, 2 usage error, 74 storage failure of the node.
 		txn.Command(),
 		user.Command(),
 		version.Command(),
+		why.Command(),
 	)
 	if runtime.GOOS == "windows" {
 		clientsOnly(root)

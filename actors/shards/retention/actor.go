@@ -12,7 +12,6 @@ import (
 	"chronik/actors/shards/partition"
 	"chronik/cluster/entry"
 	"chronik/cluster/metafsm"
-	"chronik/cluster/topicconfig"
 )
 
 // Options configure an [Actor].
@@ -34,9 +33,6 @@ type Options struct {
 	// ForgetAborted is the number of a partition's aborted transactions whose records compaction
 	// must have removed before an entry is proposed to drop their state; 0 means 1,024.
 	ForgetAborted int
-	// Dynamic returns the node's dynamic settings, which take precedence; nil means none. Send
-	// [Reconfigured] when they change.
-	Dynamic func() topicconfig.Dynamic
 	// Settled reports whether the wall clock is reliable enough for time-based deletion; nil means
 	// always.
 	Settled func() bool
@@ -62,7 +58,7 @@ type (
 // segment's age may read its index.
 type Actor struct {
 	opts   Options
-	passes schedule
+	timer  *runtime.Timer
 	expiry *runtime.Timer
 	// settled records whether the wall clock was reliable at the last producer check.
 	settled bool
@@ -82,19 +78,15 @@ func New(opts Options) *Actor {
 	if opts.Settled == nil {
 		opts.Settled = func() bool { return true }
 	}
-	if opts.Dynamic == nil {
-		opts.Dynamic = noSettings
-	}
 	a := &Actor{opts: opts}
-	a.passes.interval = func() time.Duration { return opts.Dynamic().RetentionCheck.Or(opts.Interval) }
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	return a
 }
 
 // Started implements runtime.Starter.
 func (a *Actor) Started(ctx *runtime.Context) {
-	a.passes.timer = ctx.NewTimer(tick{})
-	a.passes.wait(unlimited)
+	a.timer = ctx.NewTimer(tick{})
+	a.timer.Reset(a.opts.Interval)
 	a.expiry = ctx.NewTimer(producerTick{})
 	a.settled = a.opts.Settled()
 	if a.opts.IdleLimit != nil {
@@ -113,19 +105,16 @@ func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case tick:
 		if !a.opts.Settled() {
-			a.passes.timer.Reset(clockPollInterval)
+			a.timer.Reset(clockPollInterval)
 			return
 		}
-		a.passes.begin()
 		now, self := ctx.Now().UnixMilli(), ctx.Self()
 		a.opts.Go(func() {
 			a.pass(now)
 			self.Send(finished{})
 		})
 	case finished:
-		a.passes.wait(unlimited)
-	case Reconfigured:
-		a.passes.reconfigured()
+		a.timer.Reset(a.opts.Interval)
 	case producerTick:
 		// A producer that wrote while the clock was unreliable appears to have been idle since
 		// before then, but may still retry a batch.
@@ -187,7 +176,7 @@ func (a *Actor) enforce(t *metafsm.Topic, p *metafsm.Partition, nowMs int64) {
 // expire proposes the expiry of idle producers to each shard that this node leads (R5). A shard
 // without idle producers gets no entry.
 func (a *Actor) expire(now time.Time) {
-	before := now.Add(-a.opts.Dynamic().ProducerExpiration.Or(a.opts.ProducerExpiration)).UnixMilli()
+	before := now.Add(-a.opts.ProducerExpiration).UnixMilli()
 	latest := max(before, now.Add(-minProducerIdle).UnixMilli())
 	asked := make(map[uint64]bool)
 	for t := range a.opts.Image().Topics() {

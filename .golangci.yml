@@ -149,7 +149,7 @@ linters:
       - linters: [forbidigo]
         source: ctx\.Rand\(\)
       # Pure packages and actors may not read the clock or draw random numbers.
-      - path-except: (cluster/(metafsm|shardfsm|groupfsm|txnfsm|entry|placement|topicconfig)|protocol|actors/(node|shards/(partition|commit)|coordinators|peers/discovery))/|actors/peers/link/(actor|calls|frame|hello|metrics|network|outbox|session)\.go
+      - path-except: (cluster/(metafsm|shardfsm|groupfsm|assignor|txnfsm|entry|placement|topicconfig)|protocol|actors/(node|shards/(partition|commit)|coordinators|peers/discovery))/|actors/peers/link/(actor|calls|frame|hello|metrics|network|outbox|session)\.go
         linters: [forbidigo]
       - path: _test\.go
         linters: [forbidigo, funlen, errcheck, unparam, godot, gocritic, revive]

@@ -15,7 +15,7 @@ PREFIX         ?=
 PLATFORMS      ?=
 
 .DEFAULT_GOAL := help
-.PHONY: help build install release run test test-all sim planted race lint fmt generate docs check-generated fuzz-smoke cover bench bench-gate bench-login bench-peers footprint chaos-smoke chaos chaos-planted stability neighbours soak clients ci clean
+.PHONY: help build install release run test test-all sim planted race lint fmt generate docs check-generated fuzz-smoke cover bench bench-gate bench-login bench-peers footprint chaos-smoke chaos chaos-planted stability neighbours quotas soak clients groups ci clean
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  %-16s %s\n", $$1, $$2}'
@@ -108,6 +108,10 @@ stability: ## run the stability suite against a three-node cluster
 neighbours: ## run wasteful clients alongside well-behaved ones for ten minutes
 	go test -tags integration -v ./chaos/neighbours -for 10m -wait 2s -timeout 1h
 
+quotas: ## measure how exactly byte quotas hold for Java, librdkafka and franz-go; takes 2 minutes
+	.ci/clients/run --install java confluent-kafka
+	go test -tags integration -count 1 -v ./bench/quotas -clients $(CURDIR)/.ci/work
+
 soak: ## run or resume a soak test of HOURS hours (24), reporting every SOAK_REPORT minutes
 	go run ./chaos/soak -for $(or $(HOURS),24)h -report $(SOAK_REPORT)m $(ARGS)
 
@@ -115,6 +119,10 @@ clients: ## run real Kafka clients against one node, three nodes with one killed
 	.ci/clients/run
 	.ci/clients/run --nodes 3
 	.ci/clients/secured/run
+
+groups: ## time consumer groups, then run members of both protocols for five minutes while nodes are killed
+	go test -tags integration -v ./actors/broker/integration/cluster -run 'DeadMember|ThousandMembers' -parallel 1 -timed
+	MIXED_SECONDS=300 .ci/clients/run --nodes 3 mixed-group
 
 ci: ## run all CI steps
 	.ci/run

@@ -5,9 +5,12 @@ package bench
 import (
 	"math"
 	"runtime"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/protocol/batch"
 )
@@ -55,9 +58,34 @@ func allocations(tb testing.TB, calls int, f func()) float64 {
 // Goal: producing costs a small number of allocations for a request and a
 // batch, and none for a record. Method: requests of one record, of many
 // records, and of many batches go through a whole broker.
-func TestProduceAllocations(t *testing.T) {
-	const partitions, records = 16, 2000
+func TestProduceAllocations(t *testing.T) { withAndWithoutQuotas(t, 16, produceAllocations) }
+
+// withAndWithoutQuotas runs a test on a node without quotas, and again with 10,000. One of them
+// counts the test's bytes and request time, and is too high to throttle it.
+func withAndWithoutQuotas(t *testing.T, partitions int32, test func(*testing.T, *node)) {
+	t.Helper()
 	n := startNode(t, partitions)
+	test(t, n)
+	entries := make([]kadm.AlterClientQuotaEntry, 10_000)
+	for i := range entries {
+		entries[i].Entity = kadm.ClientQuotaEntity{{Type: "user", Name: new(strconv.Itoa(i))}}
+		for _, key := range []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage"} {
+			entries[i].Ops = append(entries[i].Ops, kadm.AlterClientQuotaOp{Key: key, Value: 1e12})
+		}
+	}
+	entries[0].Entity[0].Name = nil
+	c, err := kgo.NewClient(kgo.SeedBrokers(n.addr))
+	require.NoError(t, err)
+	results, err := kadm.NewClient(c).AlterClientQuotas(t.Context(), entries)
+	c.Close()
+	require.NoError(t, err)
+	require.NoError(t, results[0].Err)
+	test(t, n)
+}
+
+func produceAllocations(t *testing.T, n *node) {
+	t.Helper()
+	const partitions, records = 16, 2000
 	c := n.dial(t)
 	measure := func(partitions, records int) float64 {
 		frame := n.produceFrame(partitions, recordBatch(t, records, 100))
@@ -79,9 +107,11 @@ func TestProduceAllocations(t *testing.T) {
 
 // Goal: fetching from memory costs a small number of allocations for a
 // request, and none for a record or a batch.
-func TestFetchAllocations(t *testing.T) {
+func TestFetchAllocations(t *testing.T) { withAndWithoutQuotas(t, 1, fetchAllocations) }
+
+func fetchAllocations(t *testing.T, n *node) {
+	t.Helper()
 	const batches, records = 64, 200
-	n := startNode(t, 1)
 	c := n.dial(t)
 	frame := n.produceFrame(1, recordBatch(t, records, 100))
 	for range batches {
@@ -105,7 +135,7 @@ func TestFetchAllocations(t *testing.T) {
 			}
 		})
 	}
-	one, all := measure(1, 1), measure(16<<20, batches)
+	one, all := measure(1, 1), measure(int32(batches*len(recordBatch(t, records, 100))), batches)
 	t.Logf("allocations per request: %.2f for 1 batch, %.2f for %d batches of %d records", one, all, batches, records)
 	require.LessOrEqual(t, one, perFetch)
 	require.LessOrEqual(t, (all-one)/(batches*records-records), perRecord, "for a record")

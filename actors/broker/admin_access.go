@@ -49,7 +49,7 @@ func (b *Broker) adminAccess() (a httpapi.Access) {
 	}
 	gate := sasl.New(sasl.Options{Image: b.node.Image.Load})
 	a.User = func(r *http.Request) (string, error) { return b.adminUser(gate, r) }
-	a.Allowed, a.Hidden = b.adminPermissions(), b.adminHidden
+	a.Allowed, a.Hidden, a.Permissions = b.adminPermissions(), b.adminHidden, b.adminMay
 	if !b.cfg.AdminAccess.Login {
 		// The admin API is then treated like a PLAINTEXT listener, but it also accepts credentials.
 		a.Anonymous, a.Open = conn.Anonymous, func() bool { return b.authorizer().ExemptsPlaintext() }

@@ -24,6 +24,14 @@ func (b *Broker) adminHidden(user string, r *http.Request) httpapi.Hidden {
 	}
 }
 
+// adminMay returns the permissions of a user of the admin API.
+func (b *Broker) adminMay(user string, r *http.Request) httpapi.Permissions {
+	return func(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
+		image := b.node.Image.Load()
+		return image != nil && b.authorizer().Allowed(image.ACLs(), adminClient(user, r), kind, name).Has(op)
+	}
+}
+
 // adminClient returns the principal and host that ACLs are matched against.
 func adminClient(user string, r *http.Request) authz.Client {
 	client := authz.Client{User: user}

@@ -22,6 +22,7 @@ import (
 	"chronik/actors/serve/conn"
 	"chronik/actors/serve/handlers"
 	"chronik/actors/serve/httpapi"
+	"chronik/actors/serve/quota"
 	"chronik/actors/serve/sasl/oauth"
 	"chronik/cluster/metafsm"
 )
@@ -40,6 +41,7 @@ type Addrs struct {
 type Broker struct {
 	cfg      Config
 	log      zerolog.Logger
+	logLevel logLevel
 	registry *prometheus.Registry
 	addrs    Addrs
 
@@ -51,6 +53,7 @@ type Broker struct {
 	policy  policyState
 	audit   *audit.Log      // nil if the audit log is off
 	tokens  *oauth.Verifier // nil without OAuth
+	quotas  *quota.Manager
 	chaos   seams
 	memory  doctor.Memory // see memoryFacts
 
@@ -92,12 +95,14 @@ func Start(ctx context.Context, cfg Config) (*Broker, error) {
 }
 
 func startOnce(ctx context.Context, cfg Config) (*Broker, error) {
-	b := &Broker{cfg: cfg, log: cfg.Logger, registry: prometheus.NewRegistry(), fatal: make(chan error, 1)}
+	b := &Broker{cfg: cfg, registry: prometheus.NewRegistry(), fatal: make(chan error, 1)}
+	b.log = b.logLevel.control(&cfg.Logger)
 	b.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	ctx, b.abortStart = context.WithCancelCause(ctx)
 	defer b.abortStart(nil)
 	b.openSeams()
 	b.node = node.New(b.ports(), b.settings())
+	b.quotas = b.newQuotas()
 	if err := b.startUnlessHalted(ctx); err != nil {
 		err = b.startError(err)
 		b.abandon()

@@ -17,6 +17,7 @@ import (
 	"chronik/actors/chaos"
 	"chronik/actors/peers/rotation"
 	"chronik/cluster/metafsm"
+	"chronik/cluster/topicconfig"
 	"chronik/wal/partlog"
 	"chronik/wal/vfs"
 )
@@ -134,6 +135,8 @@ type Config struct {
 	// member may request (group.min.session.timeout.ms, group.max.session.timeout.ms).
 	// Defaults: 6 s, 30 minutes.
 	GroupMinSessionTimeout, GroupMaxSessionTimeout time.Duration
+	// Consumer holds the settings of groups that use the consumer protocol (KIP-848).
+	Consumer topicconfig.Consumer
 	// OffsetsRetention is how long the committed offsets of a group without members are kept
 	// (offsets.retention.minutes), at least a minute. The node that coordinates a group
 	// decides, so all nodes need the same value. Default 7 days.
@@ -260,6 +263,7 @@ func (c *Config) EnsureDefaults() {
 	c.FormTimeout = cmp.Or(c.FormTimeout, 5*time.Minute)
 	c.DefaultPartitions = cmp.Or(c.DefaultPartitions, 1)
 	c.OffsetsPartitions = cmp.Or(c.OffsetsPartitions, 50)
+	c.Consumer.EnsureDefaults()
 	if c.DataShardsPerNode == 0 {
 		c.DataShardsPerNode = min(4, max(1, runtime.GOMAXPROCS(0)/2))
 	}

@@ -42,6 +42,14 @@ func (b *Broker) brokerConfigs() map[string]string {
 		"socket.request.max.bytes":         number(b.requestBytesMax()),
 	}
 	b.addSASLConfigs(out)
+	c := &b.cfg.Consumer
+	for name, d := range map[string]time.Duration{
+		"session.timeout": c.SessionTimeout, "min.session.timeout": c.MinSessionTimeout, "max.session.timeout": c.MaxSessionTimeout,
+		"heartbeat.interval": c.HeartbeatInterval, "min.heartbeat.interval": c.MinHeartbeatInterval, "max.heartbeat.interval": c.MaxHeartbeatInterval,
+		"assignment.interval": max(c.AssignmentInterval, 0), "regex.refresh.interval": c.RegexRefresh,
+	} {
+		out["group.consumer."+name+".ms"] = millis(d)
+	}
 	for name, d := range map[string]time.Duration{
 		"log.cleaner.backoff.ms":          b.cfg.CleanerInterval,
 		"log.retention.check.interval.ms": b.cfg.RetentionInterval,

@@ -26,7 +26,7 @@ func (b *Broker) serveAdmin() {
 		Ready: x.NotReady, Serving: x.NotServing, Degraded: b.degraded, Health: x.Unhealthy,
 		Gatherer: b.registry, Cluster: x.Cluster, Diagnosis: x.Diagnosis, PeerDiagnosis: x.PeerDiagnosis, Overview: x.Overview,
 		Change: b.node.Change, CanStop: b.node.CanStop, Chaos: b.chaosAgent, Topics: b.node.Integrity.Topics, Compare: b.node.Integrity.Compare,
-		Invite: b.invite, Rotation: b.rotationStatus, Policies: policyPort{b},
+		Invite: b.invite, Rotation: b.rotationStatus, Policies: policyPort{b}, Group: b.node.Inquirer.Group, GroupFacts: b.node.Inquirer.Facts,
 	})
 	b.servers.admin = httpapi.New(httpapi.Options{
 		Routes: routes, Names: b.hostNames(), Access: b.adminAccess(), ConnsMax: adminConnsMax(maxOpenFiles()),
@@ -85,16 +85,19 @@ func (b *Broker) serveKafka() {
 			DefaultPartitions: b.cfg.DefaultPartitions, CoordinatorTopics: b.node.Coordinators.Topics(),
 			Placement: b.node.Placement(), FetchBytesMax: fetchBytesMax,
 			ResponseBytes: b.cfg.MemoryBytes / 8,
-			Rack:          b.cfg.Rack, RackAware: b.cfg.ReplicaSelector == SelectRackAware,
+			Rack:          b.cfg.Rack, RackAware: b.cfg.ReplicaSelector == SelectRackAware, Consumer: b.cfg.Consumer,
 			DataDir: b.dataDir(), BrokerConfigs: b.brokerConfigs(), BackupSecrets: b.backupSecrets, PlaintextListeners: b.cfg.plaintextListeners(),
 		},
 		Metadata: metadataPort{b.node.Node}, Partitions: &b.node.Table, Leaders: &b.node.Leaders, Shards: shardsPort{b.node.Node}, Controller: b.node.ControllerID,
 		Settling:     b.node.Settling,
+		Quotas:       b.quotas,
 		DiskUsage:    b.diskUsage,
+		LogLevel:     &b.logLevel,
 		Coordinators: b.node.Coordinators.Groups, Transactions: b.node.Coordinators.Txns,
 		Authorizer: b.authorizer, ProducerIDs: &b.node.Coordinators.Txns.IDs, Now: b.node.Clock.Latest, Audit: b.audit, Logger: b.log, Registerer: b.registry,
 	})
 	b.servers.handler = h
+	b.node.Inquirer.Handler.Store(h)
 	metrics := conn.NewMetrics(b.registry)
 	gate := sasl.New(sasl.Options{Next: h, Image: b.node.Image.Load, Mechanisms: b.cfg.Login.Mechanisms, Tokens: b.tokens, Lifetime: b.cfg.Login.Lifetime, Audit: b.audit})
 	for i, ln := range b.servers.kafkaLns {
@@ -104,7 +107,7 @@ func (b *Broker) serveKafka() {
 		}
 		s := conn.NewServer(conn.Options{
 			Name: l.Name, TLS: b.clientTLS(l), Login: l.usesSASL(), FrameBytesMax: b.requestBytesMax(), CutBytesMax: kafkaRequestMax,
-			ConnsMax: conns, Weigh: handlers.Weigh,
+			ConnsMax: conns, Weigh: handlers.Weigh, Connect: b.quotas.Connect, Unmuted: handlers.Unmuted,
 			Faults: b.chaos.conns, Logger: b.log.With().Str("component", "conn").Logger(),
 		}, ln, handler, budget, metrics)
 		b.servers.kafka = append(b.servers.kafka, s)

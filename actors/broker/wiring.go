@@ -77,7 +77,7 @@ func (b *Broker) actorOptions() node.Options {
 		Retention:    retention.Options{Interval: cfg.RetentionInterval, ProducerExpiration: cfg.ProducerExpiration, ProducerInterval: cfg.ProducerExpiryInterval},
 		Cleaner:      retention.CleanerOptions{Interval: cfg.CleanerInterval, Pace: (&pacer{bytesPerSecond: cleanRate}).wait},
 		Coordinators: coordinators.Options{
-			Groups: groups.Options{TopicPartitions: cfg.OffsetsPartitions, Groups: groupConfig(cfg), Memory: memory},
+			Groups: groups.Options{TopicPartitions: cfg.OffsetsPartitions, Groups: b.dynamicGroupConfig(), Memory: memory},
 		},
 
 		ProducerBytes: cfg.MemoryBytes / producersShare, TrustClockAfter: cfg.TrustClockAfter, Data: b.dataOptions,
@@ -103,4 +103,5 @@ func (b *Broker) facts(f *doctor.Facts) {
 	}
 	f.Credits.InUse, f.Certificates = b.servers.budget.InUse(), b.certFacts()
 	f.Memory, f.Weaknesses = b.memoryFacts(), b.weaknesses()
+	f.Throttled = b.quotas.Throttled()
 }

@@ -12,6 +12,7 @@ import (
 	"chronik/actors/shards/checkpointer"
 	"chronik/actors/shards/commit"
 	"chronik/actors/shards/replicas"
+	"chronik/actors/shards/retention"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/raft"
 )
@@ -47,6 +48,10 @@ func (n *Node) imageChanged(image *metafsm.Image) {
 	n.Controller.Send(events.ImageChanged{Image: image})
 	n.Membership.Send(events.ImageChanged{Image: image})
 	n.Mover.Send(events.ImageChanged{Image: image})
+	if before != nil && !image.SameSettings(before, n.ID()) {
+		n.retention.Send(retention.Reconfigured{})
+		n.cleaner.Send(retention.Reconfigured{})
+	}
 	n.Options.OnImage(before, image)
 }
 

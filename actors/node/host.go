@@ -15,6 +15,7 @@ import (
 	"chronik/cluster/metafsm"
 	"chronik/cluster/raft"
 	"chronik/cluster/replica"
+	"chronik/cluster/topicconfig"
 	"chronik/wal/partlog"
 )
 
@@ -56,20 +57,27 @@ func (n *Node) Host() error {
 	r.IdleLimit = func(shard uint64, beforeMs, latestMs int64) (int64, bool) {
 		return n.Shards.IdleLimit(shard, beforeMs, latestMs, opts.ProducerBytes)
 	}
-	r.Image, r.Table, r.Go = n.Image.Load, &n.Table, n.Jobs("retention")
-	if err := n.Spawn(nil, "retention", func() runtime.Actor { return retention.New(r) }, nil); err != nil {
+	r.Image, r.Table, r.Dynamic, r.Go = n.Image.Load, &n.Table, n.dynamicSettings, n.Jobs("retention")
+	if err := n.Spawn(&n.retention, "retention", func() runtime.Actor { return retention.New(r) }, nil); err != nil {
 		return err
 	}
 	c := opts.Cleaner
 	n.stalls.Register(n.ports.Metrics)
-	c.Settled, c.Logger, c.Stalls = n.Clock.Settled, n.Logger, &n.stalls
+	c.Settled, c.Logger, c.Stalls, c.Dynamic = n.Clock.Settled, n.Logger, &n.stalls, n.dynamicSettings
 	c.Image, c.Table, c.Checkpoint, c.Fatal, c.Go = n.Image.Load, &n.Table, n.checkpointDue, n.Fatal, n.Jobs("cleaner")
-	if err := n.Spawn(nil, "cleaner", func() runtime.Actor { return retention.NewCleaner(c) }, nil); err != nil {
+	if err := n.Spawn(&n.cleaner, "cleaner", func() runtime.Actor { return retention.NewCleaner(c) }, nil); err != nil {
 		return err
 	}
 	n.Replicas.Ref.Store(ref)
 	n.sendImage(ref)
 	return nil
+}
+
+func (n *Node) dynamicSettings() topicconfig.Dynamic {
+	if image := n.Image.Load(); image != nil {
+		return image.BrokerSettings(n.ID())
+	}
+	return topicconfig.Dynamic{}
 }
 
 func (n *Node) startCoordinators() error {

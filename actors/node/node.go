@@ -10,6 +10,7 @@ import (
 	"chronik/actors/node/changes"
 	"chronik/actors/node/core"
 	"chronik/actors/node/datadir"
+	"chronik/actors/node/inquiry"
 	"chronik/actors/node/integrity"
 	"chronik/actors/node/lifecycle"
 	"chronik/actors/node/status"
@@ -39,12 +40,15 @@ type Node struct {
 	Lifecycle *lifecycle.Manager
 	Integrity *integrity.Checker
 	Monitor   *status.Monitor
+	Inquirer  *inquiry.Inquirer
 
 	Coordinators coordinators.Services
 
 	Options *Options
 	Table   partition.Table // partitions hosted here
 	Moving  *mover.Shards   // local sources and targets of partition moves
+
+	retention, cleaner core.Actor
 
 	changes  changes.Runner
 	settings Settings
@@ -81,6 +85,8 @@ func New(ports core.Ports, s Settings) *Node {
 		Actors: &n.Actors, Replication: n, Shards: &n.Shards, Leaders: &n.Leaders, Table: &n.Table, Stalls: &n.stalls,
 		Groups: n.Coordinators.Groups, IsCoordinator: n.Coordinators.HasClass, Metrics: ports.Metrics, Predecessor: n.Lifecycle.Predecessor,
 	}, s.Facts)
+	n.Inquirer = &inquiry.Inquirer{Node: n.Node, Table: &n.Table, Groups: n.Coordinators.Groups, Txns: n.Coordinators.Txns}
+	n.Inquirer.Handle()
 	o.OnDamage, o.OnImage = n.Integrity.Damaged, n.Lifecycle.ImageChanged
 	o.Metadata.Leaderless, o.Membership.Parting = n.Lifecycle.CheckRemoval, n.Lifecycle.IsParting
 	o.Coordinators.Groups.OnStatus = n.Monitor.SetStandings

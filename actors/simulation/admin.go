@@ -28,12 +28,13 @@ const (
 type admin struct {
 	c     *clients
 	name  string
-	brief int // counts the short-lived topics
+	brief int                 // counts the short-lived topics
+	names map[[16]byte]string // of all topics that it has tried to create, by ID
 	// trimmed is the highest offset below which it has asked to delete records, by partition.
 	trimmed [topicPartitions]int64
 }
 
-func newAdmin(c *clients) *admin { return &admin{c: c, name: "admin"} }
+func newAdmin(c *clients) *admin { return &admin{c: c, name: "admin", names: map[[16]byte]string{}} }
 
 // node returns a node that serves, nil if none does.
 func (a *admin) node() *node {
@@ -73,6 +74,7 @@ func (a *admin) create(name string, partitions int, overrides []metafsm.Override
 	for i := range id {
 		id[i] = byte(1 + a.c.w.rng.IntN(255))
 	}
+	a.names[id] = name
 	a.change(n, &metafsm.CreateTopic{
 		Name: name, ID: id, Internal: isInternal(name), Factor: plan.Factor, FollowsTarget: plan.FollowsTarget,
 		Shards: plan.Shards, Overrides: overrides, Terms: metafsm.TermsOf(n.Image.Load(), n.Leaders.Terms()),

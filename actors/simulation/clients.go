@@ -26,6 +26,7 @@ type clients struct {
 	ledger      *ledger
 	txns        *txnLedger
 	keyed       *keyed
+	subscribers *subscribers
 	ops         []*clientOp
 	conns       map[connKey]*conn
 	last        bool // the fault phase is over: waits have no timer
@@ -37,7 +38,7 @@ type connKey struct {
 }
 
 func newClients(w *world) *clients {
-	c := &clients{w: w, conns: make(map[connKey]*conn), ledger: newLedger(w), txns: newTxnLedger(w), keyed: newKeyed(w)}
+	c := &clients{w: w, conns: make(map[connKey]*conn), ledger: newLedger(w), txns: newTxnLedger(w), keyed: newKeyed(w), subscribers: newSubscribers(w)}
 	c.admin = newAdmin(c)
 	return c
 }
@@ -249,6 +250,9 @@ func (c *clients) start() {
 		k := &committer{c: c, name: fmt.Sprintf("group/%d", i), group: fmt.Sprintf("g%d", i), topic: topicPlain}
 		c.committers = append(c.committers, k)
 		c.w.sim.Go(k.name, k.turn)
+	}
+	if c.w.weather.subscribers.members > 0 {
+		c.subscribers.start()
 	}
 	if c.w.weather.keyed != nil {
 		c.keyed.start()

@@ -25,6 +25,11 @@
 // behind until the others have removed tombstones, and follows with a repair, a snapshot or an
 // interrupted move (keyed_drill.go).
 //
+// About one seed in five also runs a group whose members use the consumer protocol or both protocols
+// (subscribers.go). They join, leave, die, pause, change subscriptions, lose responses, revoke late and
+// commit with old epochs. No partition may have two owners (R25), no acknowledged commit may be lost,
+// and the group must become stable after the faults (subscribers_oracle.go).
+//
 // Finally all faults end, and the cluster must recover within a time limit. In some runs one fault
 // persists, and the doctor must report it (findings.go). A single-node cluster gets a second node,
 // and one of the two is stopped (twonodes.go). Every response that clients received is checked against

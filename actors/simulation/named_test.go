@@ -28,6 +28,7 @@ func refusing(x weather) bool       { return x.writes && x.crash }
 func cramped(x weather) bool        { return x.full && x.crash }
 func transacting(x weather) bool    { return x.transactions && x.keyed == nil }
 func withKeys(x weather) bool       { return x.keyed != nil }
+func subscribed(x weather) bool     { return x.subscribers.members > 0 }
 func repairedLeader(x weather) bool { return x.drill.repairLeader }
 func drilled(then drillStep) func(weather) bool {
 	return func(x weather) bool { return x.drill.then == then }
@@ -94,6 +95,9 @@ func TestNamedSeeds(t *testing.T) {
 		{"deleted-key-returns", 63, repairedLeader},
 		{"rebuild-interrupted", 432, drilled(thenRepair)},
 		{"trimmed-abort", 12, withKeys},
+		{"revocation-skipped", 16, subscribed},
+		{"commit-of-former-owner", 16, subscribed},
+		{"revocation-never-ends", 16, subscribed},
 	})
 }
 

@@ -450,6 +450,7 @@ func (p *peer) applyUpTo(index uint64) {
 		return // power was lost during apply
 	}
 	p.g.w.clients.keyed.applied(p)
+	p.g.w.clients.subscribers.applied(p)
 	p.changed(changes)
 }
 

@@ -153,6 +153,9 @@ func (w *world) status() string {
 	} else if reason != "" {
 		return reason
 	}
+	if reason := w.clients.subscribers.unstable(); reason != "" {
+		return reason
+	}
 	for _, s := range w.clients.streams {
 		if !s.ended && len(s.queue) > 0 && s.told != nil {
 			return fmt.Sprintf("%s received %s for record %d", s.name, s.told.Message, s.queue[0].first)
@@ -204,6 +207,7 @@ func (w *world) heal() {
 	w.happens("faults end", nil, "")
 	if !w.until("the operator is done", func() bool { return !w.operator.busy }) ||
 		!w.soon("every shard has a leader that serves", leadsWithin, func() bool { return w.serves() == "" }) ||
+		!c.subscribers.settle() ||
 		!c.keyed.runDrill() ||
 		!w.until("every producer is done", c.settled) ||
 		!w.until("every transaction is done, and what is committed is copied", c.transacted) ||

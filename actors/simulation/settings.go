@@ -58,7 +58,8 @@ func (n *node) settings() whole.Settings {
 			Cleaner:      retention.CleanerOptions{Interval: 300 * time.Millisecond},
 			Queue:        commit.Options{EntryBytes: 600, WindowBytes: 3000, WindowEntries: 5, Eager: 2},
 			Coordinators: coordinators.Options{
-				Groups: groups.Options{TopicPartitions: offsetsPartitions}, Transactions: transactions.Options{TopicPartitions: txnPartitions},
+				Groups:       groups.Options{TopicPartitions: offsetsPartitions, Groups: w.weather.subscribers.config()},
+				Transactions: transactions.Options{TopicPartitions: txnPartitions},
 			},
 
 			ProducerBytes: 1 << 20,

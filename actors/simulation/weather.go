@@ -30,6 +30,7 @@ type weather struct {
 	checkpoint                      time.Duration
 	keyed                           []keyedConfig // topics of the keyed workload; nil in runs without it
 	drill                           drillPlan
+	subscribers                     subscriberPlan
 }
 
 func weatherOf(seed uint64) weather {
@@ -69,6 +70,9 @@ func weatherOf(seed uint64) weather {
 		if x.drill.then == thenRepair { // a repair of many segments can stop between two of them
 			x.segments = 512
 		}
+	}
+	if x.transactions { // implies the highest feature level
+		x.subscribers = drawSubscribers(seed)
 	}
 	return x
 }

@@ -9,6 +9,8 @@
 //	go run ./bench/peers                      everything, once
 //	go run ./bench/peers -rounds 5            medians of five
 //	go run ./bench/peers -only chronik,kafka -nodes 1 -jobs produce-16
+//
+// The job idle-groups opens 10,000 connections, so the hard limit on open files must be higher.
 package main
 
 import (
@@ -43,6 +45,7 @@ type options struct {
 	warmUp, duration time.Duration
 	rehearsal        time.Duration
 	rate             float64
+	groups           int
 	tls              bool
 	encryption       *encryption // nil: none
 }
@@ -60,6 +63,7 @@ func main() {
 	flag.DurationVar(&o.rehearsal, "rehearsal", 30*time.Second, "how long each system that speaks the Kafka protocol works at full load before its first job")
 	flag.DurationVar(&o.duration, "duration", 10*time.Second, "how long each job is measured")
 	flag.Float64Var(&o.rate, "rate", 10_000, "records per second of produce-at-rate and end-to-end if produce-16 is not among the jobs; otherwise their rate is derived from its throughput")
+	flag.IntVar(&o.groups, "groups", 1000, "number of groups in idle-groups; each has 10 members with a connection each")
 	flag.BoolVar(&o.tls, "tls", false, "encrypt the connections of clients; not with jetstream")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -77,6 +81,8 @@ type server struct {
 	configs   []string // the files that its nodes were started with, if any
 	pids      func() []int
 	close     func() error
+	// fsyncs returns how many the nodes have made; nil if the system does not report that.
+	fsyncs func(context.Context) (int64, error)
 	// encryption is the clients' TLS setup; nil means plaintext.
 	encryption *encryption
 }
@@ -108,6 +114,8 @@ type job struct {
 	cfg   bench.Config
 	// transactions is set for transactional jobs.
 	transactions *transactions
+	// groups is set for the job with idle consumer groups.
+	groups *idleGroups
 }
 
 // fullLoad is the job that measures maximum throughput.
@@ -146,6 +154,10 @@ func jobs(o options) []job {
 		committing("transactions-64x50", 64, 50),
 		committing("transactions-1x1", 1, 1),
 		committing("transactions-1x50", 1, 50),
+		// It runs last, because its members time out during the next 45 s. They send every 5 s.
+		{name: "idle-groups", nodes: one, groups: &idleGroups{groups: o.groups, members: 10, rehearsal: 2 * o.rehearsal}, cfg: config(bench.Produce, func(c *bench.Config) {
+			c.WarmUp, c.Duration = max(3*o.warmUp, 15*time.Second), 6*o.duration
+		})},
 	}
 }
 
@@ -293,7 +305,7 @@ func (o *options) chronik(ctx context.Context, work string, sizes []int) ([]syst
 				if err != nil {
 					return nil, err
 				}
-				return &server{bootstrap: c.Bootstrap(), pids: c.Pids, close: c.Close, encryption: o.encryption}, nil
+				return &server{bootstrap: c.Bootstrap(), pids: c.Pids, close: c.Close, fsyncs: c.Fsyncs, encryption: o.encryption}, nil
 			},
 		})
 	}
@@ -417,6 +429,9 @@ func (s *system) do(ctx context.Context, srv *server, disk string, j job) (repor
 	c.Bootstrap, c.Pids, c.ReplicationFactor, c.Keep = srv.bootstrap, srv.pids, s.nodes, s.keep
 	if j.transactions != nil {
 		return j.transactions.run(ctx, c, disk)
+	}
+	if j.groups != nil {
+		return j.groups.run(ctx, c, srv.fsyncs)
 	}
 	rep, err := bench.Run(ctx, c)
 	if err != nil {

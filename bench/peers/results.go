@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -92,16 +93,20 @@ func (r *results) slowest(nodes, round int) float64 {
 // add notes the outcome of a job.
 func (r *results) add(s system, j job, round int, res report.Result, err error) {
 	run := runResult{System: s.name, Nodes: s.nodes, Job: j.name, Round: round}
-	if c := j.cfg; s.load == nil {
+	if c := j.cfg; s.load == nil && j.groups == nil {
 		run.Load = &loadFacts{
 			Rate: c.Rate, Concurrency: c.Concurrency, Acks: c.Acks, Keys: c.Keys, LingerMs: float64(c.Linger.Microseconds()) / 1000,
 			BatchBytes: c.BatchBytes, Idempotent: c.Idempotent, Compression: c.Compression,
 		}
 	}
-	if err != nil {
+	switch {
+	case err != nil:
 		run.Error = err.Error()
 		fmt.Fprintf(os.Stderr, "  %-16s %s\n", j.name, strings.ReplaceAll(run.Error, "\n", "; "))
-	} else {
+	case res.Groups != nil:
+		run.Result = &res
+		fmt.Fprintf(os.Stderr, "  %-16s %s heartbeats/s, %.1f %% of a core\n", j.name, report.Thousands(heartbeats.of(&res)), busy.of(&res))
+	default:
 		run.Result = &res
 		fmt.Fprintf(os.Stderr, "  %-16s %s records/s, p50 %s, p99 %s ms, %s records verified\n", j.name,
 			report.Thousands(res.RecordsPerSecond), report.Ms(res.Latency.P50), report.Ms(res.Latency.P99), report.Thousands(float64(res.Verified.Records)))
@@ -169,6 +174,7 @@ const (
 	neither order = iota
 	more
 	less
+	none // less, and zero is a result; a negative value is unknown
 )
 
 var (
@@ -199,6 +205,14 @@ var (
 	syncs     = figure{"fsyncs of the disk in the time of a transaction", less, ofTransactions(func(t *report.Transactions, _ *report.Result) float64 { return t.Syncs / t.PerSecond }), hundredths}
 )
 
+// The figures of idle-groups.
+var (
+	heartbeats = figure{"heartbeats/s", neither, func(r *report.Result) float64 { return float64(r.Groups.Heartbeats) / r.Seconds }, report.Thousands}
+	busy       = figure{"server CPU, % of a core", less, func(r *report.Result) float64 { return 100 * r.Server.CPUSeconds / r.Seconds }, hundredths}
+	written    = figure{"KiB written to storage", none, func(r *report.Result) float64 { return float64(r.Groups.WrittenBytes) / 1024 }, report.Thousands}
+	logSyncs   = figure{"fsyncs of logs, if the server reports them", none, func(r *report.Result) float64 { return float64(*cmp.Or(r.Groups.Fsyncs, new(int64(-1)))) }, report.Thousands}
+)
+
 func ofTransactions(figure func(*report.Transactions, *report.Result) float64) func(*report.Result) float64 {
 	return func(r *report.Result) float64 {
 		if r.Transactions == nil {
@@ -226,6 +240,8 @@ var figuresOf = map[string][]figure{
 	"transactions-64x50": {committed, p50, p99},
 	"transactions-1x1":   {committed, p50, p99, syncs},
 	"transactions-1x50":  {committed, p50, p99, syncs},
+
+	"idle-groups": {heartbeats, busy, p99, logSyncs, written},
 }
 
 // table returns the medians as Markdown. The figure in parentheses says how
@@ -275,7 +291,7 @@ func (r *results) cell(name string, nodes int, job string, f figure) string {
 	if !ok && slices.ContainsFunc(r.Runs, func(run runResult) bool { return run.System == name && run.Nodes == nodes && run.Job == job }) {
 		return "failed"
 	}
-	if !ok || v == 0 {
+	if !ok || v < 0 || v == 0 && f.better != none {
 		return "-"
 	}
 	ours, ok := r.median("chronik", nodes, job, f.of)

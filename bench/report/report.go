@@ -111,7 +111,9 @@ type Result struct {
 	Failover *Failover `json:"failover,omitempty"`
 	// Transactions is set if the records were written in transactions.
 	Transactions *Transactions `json:"transactions,omitempty"`
-	Verified     Verified      `json:"verified"`
+	// Groups is set if the load consisted of idle consumer groups.
+	Groups   *Groups  `json:"groups,omitempty"`
+	Verified Verified `json:"verified"`
 }
 
 // Latency are percentiles in milliseconds. P999 is null when there were fewer
@@ -203,6 +205,17 @@ type Transactions struct {
 	Plain float64 `json:"records_per_second_without,omitempty"`
 	// Syncs is the disk's rate of sequential one-block fsyncs per second.
 	Syncs float64 `json:"disk_syncs_per_second,omitempty"`
+}
+
+// Groups is what idle consumer groups caused during the measurement.
+type Groups struct {
+	Groups     int   `json:"groups"`
+	Heartbeats int64 `json:"heartbeats"`
+	// WrittenBytes is what the server's processes wrote to storage.
+	WrittenBytes int64 `json:"written_bytes"`
+	// Fsyncs counts those of the write-ahead log and of partitions. It is null if the server does
+	// not report them.
+	Fsyncs *int64 `json:"fsyncs"`
 }
 
 // Verified is what was read back and compared: number, order, offset and

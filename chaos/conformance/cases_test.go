@@ -12,14 +12,19 @@ type api struct {
 	// how tells apart several requests of one API.
 	how string
 	// from is the first version that has such a request.
-	from    int16
+	from int16
+	// only is a regular expression for the variants to send besides the request itself; empty means all.
+	only    string
 	request func(w *world, version int16, o *own) kmsg.Request
 	// prepare makes what a request has for itself, and the request may change.
 	prepare func(p *peer, o *own) error
 }
 
+// noVariants is the api.only of a request that is sent only as it is.
+const noVariants = "^$"
+
 // apis are in this order because later ones change what earlier ones see.
-var apis = slices.Concat(ofUsers, ofTransactions, ofRecordsAndGroups)
+var apis = slices.Concat(ofResources, ofUsers, ofTransactions, ofRecordsAndGroups, ofConsumerGroups, ofDeletions, ofSettings)
 
 var ofRecordsAndGroups = []api{
 	{key: kmsg.ApiVersions, request: func(_ *world, _ int16, _ *own) kmsg.Request {
@@ -257,6 +262,10 @@ var ofRecordsAndGroups = []api{
 		r.MemberID, r.Generation = o.member, o.generation
 		return r
 	}},
+}
+
+// ofDeletions run after all group APIs, because Kafka lets one of them delete __consumer_offsets.
+var ofDeletions = []api{
 	{key: kmsg.DeleteTopics, prepare: func(p *peer, o *own) error { return create(p, o.name) }, request: func(_ *world, _ int16, o *own) kmsg.Request {
 		r := kmsg.NewPtrDeleteTopicsRequest()
 		r.TimeoutMillis, r.TopicNames = 30_000, []string{o.name}

@@ -26,6 +26,8 @@ var differences = []*difference{
 	differs(`AlterUserSCRAMCredentials.* (Upsertions\.Salt: null|(Upsertions|Deletions)\.Name: very long)`,
 		"A password without salt is no secret, and names of users have at most 255 bytes."),
 	differs(`AlterUserSCRAMCredentials to delete one Deletions: repeated`, "What is named twice is not looked at any further."),
+	differs(`AlterClientQuotas.* (Entries(\.Entity)?: repeated|Entries\.Entity\.Name: very long)`,
+		"An entity that is named twice gets its error twice, a type that is given twice is invalid, and names have at most 1,024 bytes."),
 	differs(`ListTransactions ProducerIDFilters: null`, "A transaction begins with its first partition, not with a request that names none."),
 	differs(`(DescribeConfigs.*|DescribeGroups|DescribeTransactions|FindCoordinator) (Resources|Groups|TransactionalIDs|CoordinatorKeys): repeated`,
 		"What is named twice is described once: a short request gets no endless answer."),
@@ -56,7 +58,7 @@ var differences = []*difference{
 }
 
 // unrecorded are APIs of which no answers of Kafka's are recorded: only brokers ask for them.
-var unrecorded = []protocol.APIKey{protocol.WriteTxnMarkers}
+var unrecorded = []protocol.APIKey{protocol.WriteTxnMarkers, protocol.UpdateFeatures, protocol.ListConfigResources}
 
 // hasNoSay tells if Kafka's answer is that of a broker in trouble, so that any other is as good.
 func hasNoSay(answer string) bool {

@@ -13,7 +13,7 @@ import (
 // unsaid are fields of answers that say nothing that could be compared.
 var unsaid = []string{
 	"Version", "UnknownTags", "ThrottleMillis", "ErrorMessage", "Documentation", "SupportedFeatures", "FinalizedFeatures", "FinalizedFeaturesEpoch",
-	"ApiKeys", "Listeners", "DirectoryID", "ReplicaDirectoryID", "ConfigSynonyms",
+	"ApiKeys", "Listeners", "DirectoryID", "ReplicaDirectoryID",
 }
 
 // marked are fields of which only counts whether they say something: what is not
@@ -22,6 +22,7 @@ var marked = []string{
 	"TopicID", "ClusterID", "MemberID", "LeaderID", "Leader", "NodeID", "ControllerID", "Host", "Port", "Rack", "LeaderEpoch", "CurrentLeader", "BrokerID",
 	"Dir", "Size", "TotalBytes", "UsableBytes", "ProducerID", "ProducerEpoch", "SessionID", "Timestamp", "StartTimestamp", "LogAppendTime", "RecordBatches", "MemberAssignment",
 	"CoordinatorID", "ClientID", "ClientHost", "Replicas", "ISR", "ReplicaID", "BaseOffset", "HighWatermark", "LogEndOffset", "LastFetchTimestamp", "LastCaughtUpTimestamp", "ProtocolMetadata",
+	"MemberEpoch", "Epoch", "AssignmentEpoch",
 }
 
 // many is the length from which on an array is only counted.

@@ -3,6 +3,7 @@ package conformance
 import (
 	"fmt"
 	"reflect"
+	"regexp"
 	"strings"
 	"time"
 
@@ -72,8 +73,11 @@ func asked(a *api, w *world, version int16) (out []variant) {
 		req.SetVersion(version)
 		return req
 	}
-	seen := map[string]bool{}
-	for _, x := range variants(request()) {
+	seen, only := map[string]bool{}, regexp.MustCompile(a.only)
+	for i, x := range variants(request()) {
+		if i > 0 && !only.MatchString(x.name) {
+			continue
+		}
 		req := request()
 		x.apply(reflect.ValueOf(req).Elem())
 		if wire := string(frame(req, 0)); !seen[wire] {
@@ -96,6 +100,9 @@ func answer(p *peer, w *world, a *api, version int16, x variant, o *own) (string
 	x.apply(reflect.ValueOf(req).Elem())
 	if j, ok := req.(*kmsg.JoinGroupRequest); ok && j.Group != "" && j.Group != null && j.Group != o.name {
 		j.Group += o.name // it comes to life, and is nobody else's
+	}
+	if h, ok := req.(*kmsg.ConsumerGroupHeartbeatRequest); ok && h.Group != "" && h.Group != null && h.Group != o.name {
+		h.Group += o.name
 	}
 	resp, instead, err := p.ask(req)
 	if err != nil || instead != "" {

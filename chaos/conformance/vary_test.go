@@ -83,6 +83,10 @@ func vary(v reflect.Value, path string, at place, out *[]variant) {
 		for _, n := range numbers(path, v.Type().Bits()) {
 			set(number(n), n)
 		}
+	case reflect.Float64:
+		for _, f := range []float64{-1, 0, 1000.5, 1e10, 1e30, math.Inf(1), math.NaN()} {
+			set(text(f), f)
+		}
 	default:
 		panic("a request with a " + v.Kind().String())
 	}
@@ -131,7 +135,7 @@ func numbers(path string, bits int) []int64 {
 	switch {
 	case strings.HasSuffix(path, "Timestamp"):
 		out = append(out, 0, -3, -4, -5, -6, -7)
-	case strings.HasSuffix(path, "ResourceType"):
+	case strings.HasSuffix(path, "ResourceType"), path == "ResourceTypes":
 		out = append(out, 0, 4, 8, 16, 32)
 	case bits <= 16: // often a kind of something
 		out = append(out, 0, 1, 2, 3)

@@ -2,6 +2,7 @@ package experiment
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/chaos/history"
+	"chronik/chaos/scenario"
 	"chronik/chaos/workload"
 )
 
@@ -24,6 +26,11 @@ type consumers struct {
 	target *workload.Target
 	h      *history.History
 	line   *timeline
+	// protocol is that of [scenario.Load].
+	protocol string
+
+	configured        atomic.Bool  // the group has its timeouts
+	serverSideMembers atomic.Int64 // that have started
 
 	calm   atomic.Bool     // stops the churn
 	ctx    context.Context //nolint:containedctx // the members' lifetime
@@ -39,9 +46,10 @@ func (c *consumers) start(ctx context.Context, members int, churn time.Duration,
 	for i := range members {
 		rng := rand.New(rand.NewPCG(seed, 1000+uint64(i)))
 		c.wg.Go(func() {
-			for c.ctx.Err() == nil {
+			for turn := i; c.ctx.Err() == nil; turn++ {
 				life, end := context.WithCancel(c.ctx)
 				m := &member{consumers: c, number: i, life: life, pollers: make(map[history.Partition]*history.Poller)}
+				m.serverSide = c.protocol == scenario.Consumer || c.protocol == scenario.Mixed && turn%2 == 0
 				if churn > 0 && !c.calm.Load() {
 					stay := churn/2 + time.Duration(rng.Int64N(int64(churn)))
 					m.settled = sync.OnceFunc(func() { time.AfterFunc(stay, end) })
@@ -67,9 +75,10 @@ func (c *consumers) close() {
 // member is one consumer of the group, for as long as it lives.
 type member struct {
 	*consumers
-	number  int
-	life    context.Context //nolint:containedctx // until it leaves
-	settled func()          // called on each assignment; may be nil
+	number     int
+	life       context.Context //nolint:containedctx // until it leaves
+	settled    func()          // called on each assignment; may be nil
+	serverSide bool            // it uses the consumer protocol if the cluster offers it
 
 	mu      sync.Mutex
 	pollers map[history.Partition]*history.Poller
@@ -79,12 +88,34 @@ type member struct {
 // retryPause is the time between two attempts of something that should work soon.
 const retryPause = 50 * time.Millisecond
 
+const memberSession, memberHeartbeat = 6 * time.Second, 500 * time.Millisecond
+
+// configureGroup gives members of the consumer protocol the timeouts of the classic ones. It fails
+// below feature level 5, and may fail during a fault.
+func (c *consumers) configureGroup() error {
+	if c.configured.Load() {
+		return nil
+	}
+	cl, err := c.target.Client()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	heartbeat := setting{resource: kmsg.ConfigResourceTypeGroupConfig, name: groupName, key: "consumer.heartbeat.interval.ms"}
+	session := setting{resource: kmsg.ConfigResourceTypeGroupConfig, name: groupName, key: "consumer.session.timeout.ms"}
+	if err := errors.Join(heartbeat.set(c.ctx, cl, int(memberHeartbeat.Milliseconds())), session.set(c.ctx, cl, int(memberSession.Milliseconds()))); err != nil {
+		return err
+	}
+	c.configured.Store(true)
+	return nil
+}
+
 func (m *member) run() {
 	m.next = make(map[history.Partition]kgo.EpochOffset)
 	opts := []kgo.Opt{
 		kgo.ConsumerGroup(groupName), kgo.ConsumeTopics(m.target.Names()...), kgo.DisableAutoCommit(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.BlockRebalanceOnPoll(),
-		kgo.SessionTimeout(6 * time.Second), kgo.HeartbeatInterval(500 * time.Millisecond), kgo.RebalanceTimeout(10 * time.Second),
+		kgo.SessionTimeout(memberSession), kgo.HeartbeatInterval(memberHeartbeat), kgo.RebalanceTimeout(10 * time.Second),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, got map[string][]int32) { m.assigned(got) }),
 		kgo.OnPartitionsRevoked(func(ctx context.Context, cl *kgo.Client, lost map[string][]int32) {
 			m.commit(ctx, cl)
@@ -94,6 +125,10 @@ func (m *member) run() {
 	}
 	if m.number%2 == 1 { // a static member, which its successor replaces without a rebalance
 		opts = append(opts, kgo.InstanceID(fmt.Sprintf("reader-%d", m.number)))
+	}
+	if m.serverSide && m.configureGroup() == nil {
+		opts = append(opts, kgo.ServerSideBalancer())
+		m.serverSideMembers.Add(1)
 	}
 	cl, err := m.target.Client(opts...)
 	if err != nil {

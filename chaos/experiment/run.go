@@ -55,6 +55,7 @@ type runner struct {
 	prod   *producers
 	cons   *consumers
 	topics *topics
+	config *settings     // nil unless the run changes settings
 	txns   *transactions // nil if the scenario has none
 	keyed  *keyed        // nil if the scenario has none
 
@@ -268,11 +269,18 @@ func (r *runner) startClients(ctx context.Context) error {
 	if err := r.prod.start(ctx, &r.s.Load, r.opts.Seed); err != nil {
 		return err
 	}
-	r.cons = &consumers{target: r.target, h: r.h, line: r.line}
+	r.cons = &consumers{target: r.target, h: r.h, line: r.line, protocol: r.s.Load.Protocol}
 	r.cons.start(ctx, *r.s.Load.Consumers, time.Duration(r.s.Load.Churn), r.opts.Seed)
 	if r.s.Load.Admin {
 		r.topics = &topics{target: r.target, refused: &r.prod.refused}
 		r.topics.start(ctx, r.opts.Seed)
+	}
+	if r.s.Load.Admin && r.cluster != nil { // the defaults of a running cluster belong to its operator
+		config := &settings{target: r.target, refused: &r.prod.refused}
+		if err := config.start(ctx, r.opts.Seed); err != nil {
+			return err
+		}
+		r.config = config
 	}
 	if n := r.s.Load.Transactions; n > 0 {
 		r.txns = &transactions{refused: &r.prod.refused, stableLimit: time.Duration(r.s.Limits.Stable)}
@@ -430,6 +438,9 @@ func (r *runner) close(ctx context.Context) {
 	}
 	if r.topics != nil {
 		r.topics.close()
+	}
+	if r.config != nil {
+		r.config.close()
 	}
 	if r.txns != nil {
 		r.txns.close()

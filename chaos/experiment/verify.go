@@ -31,6 +31,12 @@ func (r *runner) verify(ctx context.Context) error {
 	if r.topics != nil {
 		r.extra = append(r.extra, r.topics.finish(ctx, r.seeds(), r.opts.Logf)...)
 	}
+	if n := r.cons.serverSideMembers.Load(); n > 0 {
+		r.opts.Logf("%d group members used the consumer protocol", n)
+	}
+	if r.config != nil {
+		r.extra = append(r.extra, r.config.finish(ctx, r.seeds(), r.opts.Logf)...)
+	}
 	if r.txns != nil {
 		r.extra = append(r.extra, r.txns.finish(ctx, time.Duration(r.s.Limits.Recover))...)
 		r.opts.Logf("transactions: %d committed, %d aborted, %d with unknown outcome",

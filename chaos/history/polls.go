@@ -12,7 +12,7 @@ const (
 	PollBack    Kind = "non-monotonic poll"  // a consumer was given an earlier offset after a later one
 	PollSkip    Kind = "skipped offsets"     // a consumer was not given what lies between two offsets
 	Unavailable Kind = "unavailable"         // a partition could not be written to for too long
-	Metadata    Kind = "metadata"            // topic metadata contradicts earlier responses
+	Metadata    Kind = "metadata"            // a topic or setting contradicts earlier responses
 	Crashed     Kind = "ended by itself"     // a node exited although no fault explains it
 	Unclean     Kind = "unclean stop"        // a graceful shutdown failed
 	Bug         Kind = "bug in the log"      // a node logged what must never happen

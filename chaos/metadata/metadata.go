@@ -11,6 +11,8 @@
 //     describes a state that existed before the response.
 //   - Once changes stop, all nodes report the same topics, which are the result of those changes.
 //
+// [Settings] checks that acknowledged changes of configurations and quotas last.
+//
 // Topics are independent, so each has its own history. Porcupine searches for the order.
 package metadata
 

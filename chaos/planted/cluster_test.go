@@ -93,8 +93,8 @@ var clusterBugs = []bug{
 	},
 	{
 		name: "a new group coordinator drops the offsets of open transactions", file: "cluster/groupfsm/coordinator.go",
-		right: "groups: map[string]*group{}}\n",
-		wrong: `groups: map[string]*group{}}
+		right: "sinceMs: nowMs}\n",
+		wrong: `sinceMs: nowMs}
 			for producer, groups := range state.open {
 				for group := range groups {
 					state.dropPending(state.groups[group], group, producer)

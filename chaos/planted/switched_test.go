@@ -105,6 +105,11 @@ var simulated = []switched{
 	{"aborted-missed", "wal/partlog/aborted.go", "batch.AbortedIn(dst, v.aborted.rows, from, to)", "slices.DeleteFunc(batch.AbortedIn(dst, v.aborted.rows, from, to), func(row batch.AbortedTxn) bool { return ON && row.FirstOffset < from })"},
 	also("forgotten-read", "wal/partlog/aborted.go", "offset >= v.aborted.forgottenBelow()"),
 	never("offsets-behind", "cluster/groupfsm/fetch.go", "c.state.Unstable(group, tp)"),
+
+	// And those of the consumer protocol.
+	never("revocation-skipped", "cluster/groupfsm/reconcile.go", "lost.held(claimed)"),
+	also("commit-of-former-owner", "cluster/groupfsm/consumer_offsets.go", "c.ownsAll(m, who)"),
+	never("revocation-never-ends", "cluster/groupfsm/consumer_session.go", "t.Kind == TimerConsumerRebalance"),
 }
 
 var errorAsSuccess = []switched{

@@ -56,6 +56,9 @@ type Load struct {
 	RecordBytes int `yaml:"record-bytes" json:"record_bytes"`
 	// Consumers are the members of a group. Default 2.
 	Consumers *int `yaml:"consumers" json:"consumers,omitempty"`
+	// Protocol is the members' group protocol: classic, consumer (KIP-848), or mixed, in which they
+	// alternate. Below feature level 5, all use classic. Default classic.
+	Protocol string `yaml:"protocol" json:"protocol,omitempty"`
 	// Churn is the mean time after which a group member leaves and another joins. Default: never.
 	Churn Duration `yaml:"churn" json:"churn,omitempty"`
 	// Transactions is the number of transactional producers, and also of clients that copy the
@@ -65,12 +68,20 @@ type Load struct {
 	// timestamps and segment sizes. Clients overwrite and delete their keys, inside and outside of
 	// transactions, and trim them. Every replica is compared with a model. Default: none.
 	Keyed int `yaml:"keyed" json:"keyed,omitempty"`
-	// Admin adds clients that constantly create, describe and delete topics.
+	// Admin adds clients that constantly create, describe and delete topics. If the run starts the
+	// cluster, they also change cluster defaults, group configurations and quotas.
 	Admin bool `yaml:"admin" json:"admin,omitempty"`
 	// Patient keeps the clients' default retry backoff. Otherwise they retry quickly, so that gaps
 	// measure the cluster rather than the backoff.
 	Patient bool `yaml:"patient" json:"patient,omitempty"`
 }
+
+// The values of [Load.Protocol].
+const (
+	Classic  = "classic"
+	Consumer = "consumer"
+	Mixed    = "mixed"
+)
 
 // Limits are the conditions that a run checks in addition to data integrity.
 type Limits struct {
@@ -375,6 +386,8 @@ func (l *Load) check() error {
 		clients += *n
 	}
 	switch {
+	case !slices.Contains([]string{"", Classic, Consumer, Mixed}, l.Protocol):
+		return invalid("load.protocol", "load.protocol is %q; expected classic, consumer or mixed", l.Protocol)
 	case l.Transactions < 0:
 		return invalid("load.transactions", "load.transactions is %d; expected 0 or more", l.Transactions)
 	case l.Keyed < 0 || l.Keyed > keyedMax:

@@ -4,7 +4,7 @@ breaks: >-
   clocks jump, leaders move, and group members and topics come and go.
 duration: 60s
 topics: {orders: 6, single: 1, many: 12}
-load: {consumers: 4, churn: 8s, admin: true, transactions: 2}
+load: {consumers: 4, churn: 8s, protocol: mixed, admin: true, transactions: 2}
 limits: {recover: 90s, unavailable: 45s}
 faults:
   - {fault: kill, node: any, every: 12s, for: 1s..4s}

@@ -1,6 +1,6 @@
 name: metadata-stalled
 breaks: >-
-  The metadata actors stall, panic and restart while topics are created and deleted. Every
+  The metadata actors stall, panic and restart while topics and settings change. Every
   response is correct, and all nodes agree at the end.
 load: {admin: true}
 faults:

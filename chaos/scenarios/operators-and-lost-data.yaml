@@ -7,7 +7,7 @@ breaks: >-
 duration: 1h
 topics: {orders: 6, single: 1, many: 12}
 flags: [--memory, 512MiB]
-load: {producers: 3, synchronous: 2, rate: 100, consumers: 3, churn: 60s, admin: true}
+load: {producers: 3, synchronous: 2, rate: 100, consumers: 3, churn: 60s, protocol: mixed, admin: true}
 limits: {down: 1, unavailable: 60s, resume: 10s, recover: 5m, sound: true}
 faults:
   - {fault: join, first: 5m, for: 100ms}

@@ -37,11 +37,14 @@ func (c *Coordinator) describe(id string, version int16, nowMs int64) kmsg.Descr
 	out.Group = id
 	out.AuthorizedOperations = authorizedOperationsNotAsked
 	g := c.lookup(id, nowMs)
-	if g == nil {
+	if g == nil || c.state.consumerGroup(id) != nil {
 		out.State = Dead.String()
 		if version >= 6 {
 			out.ErrorCode = codeGroupIDNotFound
 			out.ErrorMessage = new(fmt.Sprintf("Group %s not found.", id))
+			if g != nil {
+				out.ErrorMessage = new(fmt.Sprintf("Group %s is not a classic group.", id))
+			}
 		}
 		return out
 	}
@@ -69,15 +72,18 @@ func (c *Coordinator) listGroups(call Call, r *kmsg.ListGroupsRequest) {
 	resp.Version = r.Version
 	for _, id := range c.Groups() {
 		g := c.lookup(id, call.NowMs)
-		if g == nil ||
-			(r.Version >= 4 && !passes(r.StatesFilter, g.state.String())) ||
-			(r.Version >= 5 && !passes(r.TypesFilter, groupTypeClassic)) {
+		if g == nil {
 			continue
 		}
 		rg := kmsg.NewListGroupsResponseGroup()
 		rg.Group, rg.ProtocolType = id, g.protocolType
 		rg.GroupState, rg.GroupType = g.state.String(), groupTypeClassic
-		resp.Groups = append(resp.Groups, rg)
+		if logged := c.state.consumerGroup(id); logged != nil {
+			rg.ProtocolType, rg.GroupState, rg.GroupType = consumerProtocolType, logged.phase().String(), groupTypeConsumer
+		}
+		if (r.Version < 4 || passes(r.StatesFilter, rg.GroupState)) && (r.Version < 5 || passes(r.TypesFilter, rg.GroupType)) {
+			resp.Groups = append(resp.Groups, rg)
+		}
 	}
 	c.reply(call.Token, resp)
 }
@@ -130,9 +136,7 @@ func (c *Coordinator) deleteStep(g *group, done completion) {
 		for _, tp := range c.state.pendingOffsets(g.id) {
 			records = append(records, offsetTombstone(g.id, tp))
 		}
-		if c.state.Metadata(g.id) != nil {
-			records = append(records, groupTombstone(g.id))
-		}
+		records = append(records, c.groupTombstones(g)...)
 	}
 	if len(records) == 0 { // never written: nothing to delete but the name
 		g.deleted()
@@ -150,6 +154,18 @@ func (c *Coordinator) deleteStep(g *group, done completion) {
 		},
 		failed: func(code int16, _ int64) { done.run(groupWriteError(code)) },
 	}, records...)
+}
+
+// groupTombstones deletes the records of an empty group other than its offsets.
+func (c *Coordinator) groupTombstones(g *group) []Record {
+	switch {
+	case g.consumer != nil:
+		return g.consumer.tombstones(g.id)
+	case c.state.Metadata(g.id) != nil:
+		return []Record{groupTombstone(g.id)}
+	default:
+		return nil
+	}
 }
 
 // offsetDelete handles OffsetDelete v0 (KIP-496): offsets of topics that the

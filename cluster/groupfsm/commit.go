@@ -21,6 +21,8 @@ type committer struct {
 	instanceID    *string
 	generation    int32
 	transactional bool
+	knowsEpochs   bool // the request's version has the errors of the consumer protocol
+	request       kmsg.Request
 }
 
 // admit checks that a commit is allowed and returns its group. It creates the simple groups of
@@ -31,12 +33,18 @@ func (c *Coordinator) admit(who committer, nowMs int64) (*group, int16) {
 	}
 	g := c.lookup(who.group, nowMs)
 	if g == nil {
+		if who.generation >= 0 && who.knowsEpochs {
+			return nil, codeGroupIDNotFound
+		}
 		if who.generation >= 0 {
 			return nil, codeIllegalGeneration
 		}
 		g = newGroup(who.group, c.stampMs(nowMs))
 		c.groups[who.group] = g
 		return g, codeNone
+	}
+	if g.consumer != nil {
+		return g, c.admitConsumer(g.consumer, who)
 	}
 	if who.generation < 0 && g.state == Empty {
 		return g, codeNone
@@ -51,7 +59,7 @@ func (c *Coordinator) admit(who committer, nowMs int64) (*group, int16) {
 	switch {
 	case code != codeNone:
 		return nil, code
-	case who.generation != g.generation:
+	case !g.isCurrent(m, who.generation):
 		return nil, codeIllegalGeneration
 	case !who.transactional && g.state == CompletingRebalance:
 		// The generation is right but the assignment is not known yet.
@@ -66,9 +74,10 @@ func (c *Coordinator) admit(who committer, nowMs int64) (*group, int16) {
 func (c *Coordinator) offsetCommit(call Call, r *kmsg.OffsetCommitRequest) {
 	g, code := c.admit(committer{
 		group: r.Group, memberID: r.MemberID, instanceID: r.InstanceID, generation: r.Generation,
+		knowsEpochs: r.Version >= epochCommitVersion, request: r,
 	}, call.NowMs)
 	if code != codeNone {
-		c.reply(call.Token, ErrorResponse(r, code))
+		c.respondWith(g, call, r, ErrorResponse(r, code))
 		return
 	}
 	expire := noTimestamp
@@ -84,7 +93,7 @@ func (c *Coordinator) offsetCommit(call Call, r *kmsg.OffsetCommitRequest) {
 			if r.Version >= 6 {
 				o.LeaderEpoch = p.LeaderEpoch
 			}
-			w.add(g, topic, p.Partition, o, c.checkCommit(topic, code, p.Partition, p.Metadata), &resp.Topics[i].Partitions[j].ErrorCode)
+			c.addOffset(&w, g, topic, p.Partition, o, c.checkCommit(topic, code, p.Partition, p.Metadata), &resp.Topics[i].Partitions[j].ErrorCode)
 		}
 	}
 	c.writeOffsets(g, call.Token, resp, &w)
@@ -95,7 +104,7 @@ func (c *Coordinator) offsetCommit(call Call, r *kmsg.OffsetCommitRequest) {
 func (c *Coordinator) txnOffsetCommit(call Call, r *kmsg.TxnOffsetCommitRequest) {
 	g, code := c.admit(committer{
 		group: r.Group, memberID: r.MemberID, instanceID: r.InstanceID,
-		generation: txnGeneration(r), transactional: true,
+		generation: txnGeneration(r), transactional: true, knowsEpochs: r.Version >= epochTxnCommitVersion, request: r,
 	}, call.NowMs)
 	if code != codeNone {
 		c.reply(call.Token, ErrorResponse(r, code))
@@ -110,7 +119,7 @@ func (c *Coordinator) txnOffsetCommit(call Call, r *kmsg.TxnOffsetCommitRequest)
 			if r.Version >= 2 {
 				o.LeaderEpoch = p.LeaderEpoch
 			}
-			w.add(g, topic, p.Partition, o, c.checkCommit(topic, code, p.Partition, p.Metadata), &resp.Topics[i].Partitions[j].ErrorCode)
+			c.addOffset(&w, g, topic, p.Partition, o, c.checkCommit(topic, code, p.Partition, p.Metadata), &resp.Topics[i].Partitions[j].ErrorCode)
 		}
 	}
 	if len(w.records) > 0 {
@@ -133,23 +142,25 @@ type offsetWrite struct {
 	codes   []*int16
 }
 
-// add stores a partition's error code in the response and, if that is 0, adds its record.
-func (w *offsetWrite) add(g *group, topic resolved, partition int32, o Offset, code int16, answer *int16) {
+// addOffset stores a partition's error code in the response and, if that is 0, adds its record.
+func (c *Coordinator) addOffset(w *offsetWrite, g *group, topic resolved, partition int32, o Offset, code int16, answer *int16) {
 	if *answer = code; code == codeNone {
 		o.TopicID = topic.id
+		c.noteCommit(g, TopicPartition{topic.name, partition}, o.Offset)
 		w.records = append(w.records, offsetRecord(g.id, TopicPartition{topic.name, partition}, o))
 		w.codes = append(w.codes, answer)
 	}
 }
 
-// writeOffsets appends commits and sends resp once they have applied.
+// writeOffsets stages commits and sends resp once they have applied.
 func (c *Coordinator) writeOffsets(g *group, token uint64, resp kmsg.Response, w *offsetWrite) {
 	if len(w.records) == 0 {
 		c.reply(token, resp)
 		return
 	}
-	c.out.Commits += len(w.records)
-	c.append(g, &write{
+	g.stage(w.records...)
+	g.batch.commits += len(w.records)
+	g.batch.waiting = append(g.batch.waiting, write{
 		applied: func(int64) { c.reply(token, resp) },
 		failed: func(code int16, _ int64) {
 			for _, answer := range w.codes {
@@ -157,7 +168,7 @@ func (c *Coordinator) writeOffsets(g *group, token uint64, resp kmsg.Response, w
 			}
 			c.reply(token, resp)
 		},
-	}, w.records...)
+	})
 }
 
 // noTopicID is the id of a topic that is known by its name only.

@@ -32,6 +32,11 @@ type Config struct {
 	MaxMetadataBytes int
 	// OffsetsRetention is offsets.retention.minutes. Default 7 days.
 	OffsetsRetention time.Duration
+	// Consumer holds the node's settings for groups of the consumer protocol.
+	Consumer Settings
+	// Lookup, if set, overrides fields of s, a copy of Consumer, with the current configuration of
+	// the cluster and of one group. It is called for each request, so it must not allocate or block.
+	Lookup func(group string, s *Settings)
 }
 
 // EnsureDefaults replaces zero fields by Kafka's defaults.
@@ -45,6 +50,7 @@ func (c *Config) EnsureDefaults() {
 	c.MaxGroupSize = cmp.Or(c.MaxGroupSize, math.MaxInt)
 	c.MaxMetadataBytes = cmp.Or(c.MaxMetadataBytes, 4096)
 	c.OffsetsRetention = cmp.Or(c.OffsetsRetention, 7*24*time.Hour)
+	c.Consumer.EnsureDefaults()
 }
 
 var errNegative = errors.New("must not be negative")
@@ -63,5 +69,5 @@ func (c *Config) Validate() error {
 	case c.OffsetsRetention < 0:
 		return fmt.Errorf("offsets.retention.minutes: %w", errNegative)
 	}
-	return nil
+	return c.Consumer.validate()
 }

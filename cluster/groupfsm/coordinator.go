@@ -10,6 +10,7 @@ import (
 const (
 	consumerProtocolType = "consumer"
 	groupTypeClassic     = "classic"
+	groupTypeConsumer    = "consumer"
 )
 
 // Topics looks up the cluster's topics. Implementations use an immutable metadata image and do not
@@ -19,6 +20,10 @@ type Topics interface {
 	Topic(name string) (id [16]byte, partitions int32, ok bool)
 	// Name returns the name of the topic with an id.
 	Name(id [16]byte) (name string, ok bool)
+	// Names returns the names of all topics, sorted. Version changes whenever a topic or a group's
+	// settings may have.
+	Names() []string
+	Version() uint64
 }
 
 // Call is the context of a request.
@@ -34,7 +39,11 @@ type Call struct {
 	// Guard is set for a TxnOffsetCommit. It identifies the producer's state in the partition when
 	// the transaction was verified (R23).
 	Guard uint64
+	// MayDescribe reports whether ACLs let the client describe a topic. It is nil if none apply.
+	MayDescribe func(topic string) bool
 }
+
+func (c *Call) mayDescribe(topic string) bool { return c.MayDescribe == nil || c.MayDescribe(topic) }
 
 // Reply is the response to one request. Each token gets exactly one.
 type Reply struct {
@@ -83,16 +92,19 @@ type write struct {
 // Coordinator decides for the groups of one partition while its node leads
 // the partition. It reads the State and never changes it.
 type Coordinator struct {
-	cfg    Config
-	state  *State
-	topics Topics
-	groups map[string]*group
-	out    Effects
-	day    int64 // how far the wall clock is ahead; see SetAhead
-	ahead  int64 // how far record timestamps are ahead
-	known  bool  // see TopicsKnown
-	size   int64 // see Size
-	doubt  bool  // the current fetch met an offset whose topic may or may not exist
+	cfg     Config
+	state   *State
+	topics  Topics
+	groups  map[string]*group
+	out     Effects
+	day     int64    // how far the wall clock is ahead; see SetAhead
+	ahead   int64    // how far record timestamps are ahead
+	known   bool     // see TopicsKnown
+	size    int64    // see Size
+	sinceMs int64    // when the leadership began
+	doubt   bool     // the current fetch met an offset whose topic may or may not exist
+	current Settings // see settings
+	catalog catalog
 }
 
 // NewCoordinator builds the coordinator at the start of a leadership, when
@@ -100,15 +112,9 @@ type Coordinator struct {
 // must have its defaults. The effects may hold timers and, for groups over
 // the size limit, nothing else.
 func NewCoordinator(cfg Config, state *State, topics Topics, nowMs int64) (*Coordinator, Effects) {
-	c := &Coordinator{cfg: cfg, state: state, topics: topics, groups: map[string]*group{}}
+	c := &Coordinator{cfg: cfg, state: state, topics: topics, groups: map[string]*group{}, sinceMs: nowMs}
 	for _, id := range state.Groups() {
-		g := groupFromMetadata(id, state.Metadata(id), nowMs)
-		c.groups[id] = g
-		for _, m := range g.members {
-			c.touch(g, m, nowMs)
-		}
-		c.measure(g)
-		if len(g.members) > cfg.MaxGroupSize {
+		if g := c.lookup(id, nowMs); len(g.members) > cfg.MaxGroupSize {
 			c.prepareRebalance(g, nowMs)
 		}
 	}
@@ -136,10 +142,12 @@ func (c *Coordinator) Busy(groupID string) bool {
 	return g != nil && g.inFlight != nil
 }
 
-// Turn returns the group in whose queue a request must wait, or false for reads and heartbeats. A
-// request that names several groups must be split first; see [Split].
+// Turn returns the group in whose queue a request must wait, or false for reads and classic
+// heartbeats. A request that names several groups must be split first; see [Split].
 func Turn(req kmsg.Request) (groupID string, ok bool) {
 	switch r := req.(type) {
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		return r.Group, true
 	case *kmsg.JoinGroupRequest:
 		return r.Group, true
 	case *kmsg.SyncGroupRequest:
@@ -163,7 +171,19 @@ func Turn(req kmsg.Request) (groupID string, ok bool) {
 // Decide handles one request. For a Busy group it may be called only if [Turn] returns false. The
 // request is not retained, but the member metadata and assignments in it are.
 func (c *Coordinator) Decide(call Call, req kmsg.Request) Effects {
+	c.decide(call, req)
+	if id, ok := Turn(req); ok {
+		return c.finish(id, call.NowMs, true)
+	}
+	return c.take()
+}
+
+func (c *Coordinator) decide(call Call, req kmsg.Request) {
 	switch r := req.(type) {
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		c.consumerHeartbeat(call, r)
+	case *kmsg.ConsumerGroupDescribeRequest:
+		c.consumerGroupDescribe(call, r)
 	case *kmsg.JoinGroupRequest:
 		c.joinGroup(call, r)
 	case *kmsg.SyncGroupRequest:
@@ -189,12 +209,6 @@ func (c *Coordinator) Decide(call Call, req kmsg.Request) Effects {
 	default:
 		c.reply(call.Token, ErrorResponse(req, codeUnsupportedVersion))
 	}
-	if id, ok := Turn(req); ok {
-		if g := c.groups[id]; g != nil {
-			c.forgetIfUnused(g)
-		}
-	}
-	return c.take()
 }
 
 // Applied reports that the append in flight for a group has been replayed into the State.
@@ -206,8 +220,8 @@ func (c *Coordinator) Applied(groupID string, nowMs int64) Effects {
 	return c.take()
 }
 
-// Failed reports that the append in flight for a group failed with a Kafka error code. It either
-// never applies or applies before any later append.
+// Failed reports that the append in flight for a group failed with a Kafka error code. It must
+// never apply: a decision without its records could give a partition to two members (R25).
 func (c *Coordinator) Failed(groupID string, code int16, nowMs int64) Effects {
 	if w, g := c.takeWrite(groupID); w != nil {
 		w.failed(code, nowMs)
@@ -228,11 +242,18 @@ func (c *Coordinator) takeWrite(groupID string) (*write, *group) {
 
 // Timeout handles a deadline that has passed. The group must not be Busy.
 func (c *Coordinator) Timeout(t Timer, nowMs int64) Effects {
+	c.timeout(t, nowMs)
+	return c.finish(t.Group, nowMs, true)
+}
+
+func (c *Coordinator) timeout(t Timer, nowMs int64) {
 	g := c.groups[t.Group]
-	if g == nil {
-		return Effects{}
+	if g == nil || t.Batches() != (g.consumer != nil) { // the group is gone or has changed its protocol
+		return
 	}
 	switch t.Kind {
+	case TimerConsumerSession, TimerConsumerRebalance, TimerAssign:
+		c.consumerTimeout(g, t, nowMs)
 	case TimerSession:
 		c.sessionTimeout(g, t, nowMs)
 	case TimerJoin:
@@ -248,8 +269,6 @@ func (c *Coordinator) Timeout(t Timer, nowMs int64) Effects {
 			c.writeEmpty(g, nil)
 		}
 	}
-	c.forgetIfUnused(g)
-	return c.take()
 }
 
 // Resign ends the leadership and fails every parked request with NOT_COORDINATOR. The coordinator
@@ -311,6 +330,7 @@ func (c *Coordinator) due(a *alarm, t Timer, nowMs int64) bool {
 
 // touch renews a member's session.
 func (c *Coordinator) touch(g *group, m *member, nowMs int64) {
+	m.heardMs = nowMs
 	c.arm(&m.session, nowMs+int64(m.sessionMs), Timer{Kind: TimerSession, Group: g.id, Member: m.id})
 }
 
@@ -319,7 +339,7 @@ func (c *Coordinator) touch(g *group, m *member, nowMs int64) {
 // generation would start over.
 func (c *Coordinator) forgetIfUnused(g *group) {
 	c.measure(g)
-	if g.state == Empty && len(g.pendingJoin) == 0 && g.inFlight == nil && g.timers.persist.atMs == 0 && !c.state.has(g.id) {
+	if g.state == Empty && len(g.pendingJoin) == 0 && g.inFlight == nil && g.batch == nil && g.timers.persist.atMs == 0 && !c.state.has(g.id) {
 		g.state = Dead
 		delete(c.groups, g.id)
 	}

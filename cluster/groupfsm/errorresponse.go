@@ -11,6 +11,16 @@ import (
 func ErrorResponse(req kmsg.Request, code int16) kmsg.Response {
 	code = expected(req, code)
 	switch r := req.(type) {
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		return &kmsg.ConsumerGroupHeartbeatResponse{Version: r.Version, ErrorCode: code}
+	case *kmsg.ConsumerGroupDescribeRequest:
+		resp := r.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
+		for _, id := range r.Groups {
+			g := kmsg.NewConsumerGroupDescribeResponseGroup()
+			g.Group, g.ErrorCode = id, code
+			resp.Groups = append(resp.Groups, g)
+		}
+		return resp
 	case *kmsg.JoinGroupRequest:
 		resp := r.ResponseKind().(*kmsg.JoinGroupResponse)
 		resp.Default()

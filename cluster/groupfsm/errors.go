@@ -41,6 +41,11 @@ const (
 	codeGroupSubscribedToTopic   int16 = 86
 	codeUnstableOffsetCommit     int16 = 88
 	codeUnknownTopicID           int16 = 100
+	codeFencedMemberEpoch        int16 = 110
+	codeUnreleasedInstanceID     int16 = 111
+	codeUnsupportedAssignor      int16 = 112
+	codeStaleMemberEpoch         int16 = 113
+	codeInvalidRegex             int16 = 128
 	noOffset                     int64 = -1
 	noEpoch                      int32 = -1
 	noTimestamp                  int64 = -1
@@ -115,5 +120,30 @@ func offsetWriteError(code int16) int16 {
 		return codeInvalidCommitOffsetSize
 	default:
 		return groupWriteError(code)
+	}
+}
+
+// retriableWriteError is groupWriteError for requests that must survive any failed append. Clients of
+// the consumer protocol treat an unexpected code as fatal.
+func retriableWriteError(code int16) int16 {
+	if groupWriteError(code) == codeNotCoordinator {
+		return codeNotCoordinator
+	}
+	return codeCoordinatorNotAvailable
+}
+
+// Fatal reports whether a response stops a consumer because of the group's state. A deposed leader's
+// state may be outdated, so the caller must confirm its leadership before it sends the response (R7).
+func Fatal(resp kmsg.Response) bool {
+	switch r := resp.(type) {
+	case *kmsg.ConsumerGroupHeartbeatResponse:
+		code := r.ErrorCode
+		return code == codeGroupIDNotFound || code == codeUnreleasedInstanceID || code == codeFencedInstanceID || code == codeGroupMaxSizeReached
+	case *kmsg.OffsetCommitResponse:
+		return len(r.Topics) > 0 && len(r.Topics[0].Partitions) > 0 && r.Topics[0].Partitions[0].ErrorCode == codeGroupIDNotFound
+	case *kmsg.TxnOffsetCommitResponse:
+		return len(r.Topics) > 0 && len(r.Topics[0].Partitions) > 0 && r.Topics[0].Partitions[0].ErrorCode == codeGroupIDNotFound
+	default:
+		return false
 	}
 }

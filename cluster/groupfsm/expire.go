@@ -9,8 +9,8 @@ import "slices"
 //   - For an empty group, retention starts when the last member left, or at the commit if that is
 //     later. Such a commit comes from an operator or a client that assigns partitions itself. Kafka
 //     ignores the commit time here.
-//   - For a stable consumer group, it starts at the commit, and only for topics that the group no
-//     longer subscribes to.
+//   - For a stable classic group of consumers, and for a consumer group (KIP-848) in any state, it
+//     starts at the commit, and only for topics that the group no longer subscribes to.
 //   - For a simple group, it starts at the commit.
 //   - A group in any other state keeps everything.
 //
@@ -18,7 +18,7 @@ import "slices"
 // leadership's monotonic time must agree.
 func (c *Coordinator) expiry(g *group, nowMs int64) func(TopicPartition) bool {
 	simple := g.protocolType == ""
-	stableConsumer := g.state == Stable && g.protocolType == consumerProtocolType
+	stableConsumer := g.consumer != nil || g.state == Stable && g.protocolType == consumerProtocolType
 	if !simple && g.state != Empty && !stableConsumer {
 		return func(TopicPartition) bool { return false }
 	}
@@ -60,7 +60,7 @@ func (c *Coordinator) NeedsCleanup(groupID string, nowMs int64) bool {
 
 // removable reports whether nothing but the group's own record is left.
 func (c *Coordinator) removable(g *group) bool {
-	return g.state == Empty && len(g.pendingJoin) == 0 && c.state.Metadata(g.id) != nil &&
+	return g.state == Empty && len(g.pendingJoin) == 0 && len(c.groupTombstones(g)) > 0 &&
 		len(c.state.Offsets(g.id)) == 0 && len(c.state.pendingOffsets(g.id)) == 0
 }
 
@@ -125,8 +125,8 @@ func (c *Coordinator) removeOffsets(g *group, gone []TopicPartition) {
 	}
 	last := n == len(c.state.Offsets(g.id)) && len(c.state.pendingOffsets(g.id)) == 0
 	last = last && g.state == Empty && len(g.pendingJoin) == 0
-	if last && c.state.Metadata(g.id) != nil {
-		records = append(records, groupTombstone(g.id))
+	if last {
+		records = append(records, c.groupTombstones(g)...)
 	}
 	if len(records) == 0 {
 		return

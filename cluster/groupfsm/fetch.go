@@ -87,6 +87,9 @@ func (c *Coordinator) fetchTopics(r *kmsg.OffsetFetchRequest, stable bool) []kms
 func (c *Coordinator) fetchGroup(q *kmsg.OffsetFetchRequestGroup, version int16, stable bool) kmsg.OffsetFetchResponseGroup {
 	out := kmsg.NewOffsetFetchResponseGroup()
 	out.Group = q.Group
+	if out.ErrorCode = c.admitFetch(q, version); out.ErrorCode != codeNone {
+		return out
+	}
 	byID := version >= topicIDFetchVersion
 	if q.Topics == nil {
 		for _, at := range c.allTopics(q.Group) {

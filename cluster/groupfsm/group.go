@@ -22,6 +22,10 @@ const (
 	Stable
 	// Dead is gone.
 	Dead
+	// Assigning is a consumer group whose target assignment is older than its group epoch.
+	Assigning
+	// Reconciling is a consumer group with members that have not reached their targets.
+	Reconciling
 )
 
 // String returns Kafka's name for the state, as in DescribeGroups.
@@ -37,6 +41,10 @@ func (s GroupState) String() string {
 		return "Stable"
 	case Dead:
 		return "Dead"
+	case Assigning:
+		return "Assigning"
+	case Reconciling:
+		return "Reconciling"
 	default:
 		return "Unknown"
 	}
@@ -68,6 +76,9 @@ type member struct {
 	sync        *parked // waits for the leader's assignment
 	isNew       bool    // has not yet received its ID in a JoinGroup response
 	session     alarm
+	joinedMs    int64
+	heardMs     int64 // when the session was last renewed
+	oldEpoch    int32 // its member epoch at a downgrade, which stays valid until the next generation
 }
 
 // protocolsFrom returns what a JoinGroup offers.
@@ -110,7 +121,8 @@ type phaseTimers struct {
 }
 
 // group is a group as its coordinator keeps it. Members are in the order of
-// joining, so that leader elections and votes do not depend on map order.
+// joining, so that leader elections and votes do not depend on map order. A consumer group has a
+// draft and no classic members.
 type group struct {
 	id           string
 	state        GroupState
@@ -124,9 +136,13 @@ type group struct {
 	pendingJoin  map[string]*alarm // member IDs issued but not used yet
 	pendingSync  map[string]struct{}
 	timers       phaseTimers
+	consumer     *draft
+	batch        *batch // open, or nil
 	inFlight     *write
 	size         int64 // see Coordinator.Size
 	resized      bool  // size must be recomputed
+	history      changes
+	still        map[TopicPartition]standstill
 }
 
 func newGroup(id string, stampMs int64) *group {
@@ -144,6 +160,22 @@ func newGroup(id string, stampMs int64) *group {
 func (g *group) deleted() {
 	clear(g.pendingJoin)
 	g.timers.persist.stop()
+	if g.consumer != nil {
+		g.consumer, g.protocolType = nil, ""
+	}
+}
+
+// headcount returns the number of members, whatever the group's type.
+func (g *group) headcount() int {
+	if g.consumer != nil {
+		return len(g.consumer.members)
+	}
+	return len(g.members)
+}
+
+// isCurrent reports whether a member's request has a valid generation.
+func (g *group) isCurrent(m *member, generation int32) bool {
+	return generation == g.generation || m.oldEpoch != 0 && generation == m.oldEpoch
 }
 
 func (g *group) transition(to GroupState, stampMs int64) {
@@ -293,6 +325,9 @@ func (g *group) selectProtocol() string {
 // subscribes reports whether any member subscribes to a topic. It returns true if their metadata
 // cannot be decoded as consumer subscriptions, so that nothing is deleted by mistake.
 func (g *group) subscribes(topic string) bool {
+	if g.consumer != nil {
+		return g.consumer.subscribes(topic)
+	}
 	if g.protocolType != consumerProtocolType {
 		return true
 	}

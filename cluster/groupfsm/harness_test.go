@@ -2,6 +2,7 @@ package groupfsm
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -35,6 +36,15 @@ func (t testTopics) Name(id [16]byte) (string, bool) {
 		}
 	}
 	return "", false
+}
+
+func (t testTopics) Names() []string { return slices.Sorted(maps.Keys(t)) }
+
+func (t testTopics) Version() (v uint64) {
+	for name, n := range t {
+		v += uint64(n) << (name[0] % 16 * 4)
+	}
+	return v
 }
 
 // logged is one record of the test's log; marker: 0 record, 1 commit, 2 abort.

@@ -33,6 +33,10 @@ func (c *Coordinator) joinGroup(call Call, r *kmsg.JoinGroupRequest) {
 	}
 	ps := protocolsFrom(r)
 	switch {
+	case g.consumer != nil && g.headcount() == 0:
+		c.joinEmptyConsumerGroup(g, call, r)
+	case g.consumer != nil:
+		c.joinConsumerGroup(g, call, r)
 	case !c.accepts(g, r.MemberID):
 		if m := g.member(r.MemberID); m != nil {
 			c.removeMember(g, m)
@@ -114,7 +118,7 @@ func (c *Coordinator) addMember(g *group, id string, call Call, r *kmsg.JoinGrou
 	m := &member{
 		id: id, clientID: call.ClientID, clientHost: call.ClientHost,
 		rebalanceMs: rebalanceTimeout(r), sessionMs: r.SessionTimeoutMillis,
-		protocols: ps, isNew: true,
+		protocols: ps, isNew: true, joinedMs: call.NowMs,
 		join: &parked{token: call.Token, version: r.Version},
 	}
 	if r.InstanceID != nil {
@@ -124,6 +128,7 @@ func (c *Coordinator) addMember(g *group, id string, call Call, r *kmsg.JoinGrou
 		g.timers.memberAdded = true
 	}
 	g.add(m, r.ProtocolType)
+	c.note(g, m, ReasonJoin, r.Reason, call.NowMs)
 	// A member that has no id yet cannot heartbeat; only this ends its wait.
 	c.arm(&m.session, call.NowMs+c.cfg.NewMemberJoinTimeout.Milliseconds(),
 		Timer{Kind: TimerSession, Group: g.id, Member: m.id})
@@ -180,6 +185,11 @@ func (c *Coordinator) joinKnown(g *group, call Call, r *kmsg.JoinGroupRequest, p
 		c.joinError(p, r.MemberID, codeUnknownMemberID)
 		return
 	}
+	if g.resubscribed(m, &member{protocols: ps}) {
+		c.note(g, m, ReasonSubscription, r.Reason, call.NowMs)
+	} else if g.state != PreparingRebalance {
+		c.note(g, m, ReasonRejoin, r.Reason, call.NowMs)
+	}
 	c.updateMember(g, m, call, r, ps)
 	c.rebalanceOrComplete(g, call.NowMs)
 }
@@ -206,6 +216,8 @@ func (c *Coordinator) replaceStatic(g *group, m *member, id string, call Call, r
 	c.replySyncError(m, codeFencedInstanceID)
 	g.rename(m, id)
 	m.clientID, m.clientHost, m.isNew = call.ClientID, call.ClientHost, false
+	m.joinedMs = call.NowMs
+	c.note(g, m, ReasonJoin, r.Reason, call.NowMs)
 	c.updateMember(g, m, call, r, ps)
 	if g.state != Stable || g.selectProtocol() != g.protocol || g.resubscribed(&before, m) {
 		c.rebalanceFor(g, m, call.NowMs)
@@ -213,6 +225,7 @@ func (c *Coordinator) replaceStatic(g *group, m *member, id string, call Call, r
 	}
 	w := &write{
 		applied: func(nowMs int64) {
+			g.history.settled(c.wallMs(nowMs))
 			p := *m.join
 			m.join = nil
 			c.touch(g, m, nowMs)
@@ -226,6 +239,7 @@ func (c *Coordinator) replaceStatic(g *group, m *member, id string, call Call, r
 			c.answerJoin(g, m, p, oldLeader, false, false)
 		},
 		failed: func(code int16, nowMs int64) {
+			g.history.settled(c.wallMs(nowMs))
 			c.replyJoinError(m, "", groupWriteError(code))
 			g.rename(m, before.id)
 			m.clientID, m.clientHost = before.clientID, before.clientHost

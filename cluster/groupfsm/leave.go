@@ -16,16 +16,20 @@ func (c *Coordinator) leaveGroup(call Call, r *kmsg.LeaveGroupRequest) {
 		return
 	}
 	g := c.lookup(r.Group, call.NowMs)
+	if g != nil && g.consumer != nil {
+		c.leaveConsumerGroup(g, call, r)
+		return
+	}
 	removed := false
 	if r.Version < 3 {
-		resp.ErrorCode, removed = c.leave(g, r.MemberID, nil)
+		resp.ErrorCode, removed = c.leave(g, &kmsg.LeaveGroupRequestMember{MemberID: r.MemberID}, call)
 	} else {
 		for i := range r.Members {
 			m := &r.Members[i]
 			rm := kmsg.NewLeaveGroupResponseMember()
 			rm.MemberID, rm.InstanceID = m.MemberID, m.InstanceID
 			var gone bool
-			rm.ErrorCode, gone = c.leave(g, m.MemberID, m.InstanceID)
+			rm.ErrorCode, gone = c.leave(g, m, call)
 			removed = removed || gone
 			resp.Members = append(resp.Members, rm)
 		}
@@ -48,7 +52,8 @@ func (c *Coordinator) leaveGroup(call Call, r *kmsg.LeaveGroupRequest) {
 
 // leave removes one member from a group, which may be nil. removed is false if the member ID was
 // issued but never used.
-func (c *Coordinator) leave(g *group, memberID string, instanceID *string) (code int16, removed bool) {
+func (c *Coordinator) leave(g *group, who *kmsg.LeaveGroupRequestMember, call Call) (code int16, removed bool) {
+	memberID, instanceID := who.MemberID, who.InstanceID
 	if g == nil {
 		return codeUnknownMemberID, false
 	}
@@ -63,8 +68,17 @@ func (c *Coordinator) leave(g *group, memberID string, instanceID *string) (code
 	if code != codeNone {
 		return code, false
 	}
+	c.note(g, m, leaveReason(who, m.clientID, call), who.Reason, call.NowMs)
 	c.removeMember(g, m)
 	return codeNone, true
+}
+
+// leaveReason distinguishes a member that leaves from one that another client removes.
+func leaveReason(who *kmsg.LeaveGroupRequestMember, clientID string, call Call) Reason {
+	if who.MemberID == "" || call.ClientID != clientID {
+		return ReasonRemoved
+	}
+	return ReasonLeave
 }
 
 const (

@@ -12,8 +12,7 @@ func (done completion) run(code int16) {
 	}
 }
 
-// lookup returns a group, and loads it if it exists only in the log. A write with an unknown
-// outcome may have created it.
+// lookup returns a group, and loads it if it exists only in the log.
 func (c *Coordinator) lookup(id string, nowMs int64) *group {
 	g := c.groups[id]
 	if g == nil && c.state.has(id) {
@@ -21,6 +20,10 @@ func (c *Coordinator) lookup(id string, nowMs int64) *group {
 		c.groups[id] = g
 		for _, m := range g.members {
 			c.touch(g, m, nowMs)
+		}
+		if logged := c.state.consumerGroup(id); logged != nil {
+			g.resetClassic()
+			c.loadDraft(g, logged, nowMs)
 		}
 		c.measure(g)
 	}
@@ -127,6 +130,7 @@ func (c *Coordinator) joinTimeout(g *group, nowMs int64) {
 func (c *Coordinator) completeJoin(g *group, nowMs int64, done completion) {
 	for _, v := range slices.Backward(g.members) {
 		if m := v; m.join == nil && m.instanceID == nil {
+			c.note(g, m, ReasonRebalanceTimeout, nil, nowMs)
 			c.removeMember(g, m)
 		}
 	}
@@ -144,13 +148,14 @@ func (c *Coordinator) completeJoin(g *group, nowMs int64, done completion) {
 	if len(g.members) == 0 {
 		g.protocol, g.leader = "", ""
 		g.transition(Empty, c.stampMs(nowMs))
+		g.history.settled(c.wallMs(nowMs))
 		c.writeEmpty(g, done)
 		return
 	}
 	g.protocol = g.selectProtocol()
 	g.transition(CompletingRebalance, c.stampMs(nowMs))
 	for _, m := range g.members {
-		g.pendingSync[m.id] = struct{}{}
+		g.pendingSync[m.id], m.oldEpoch = struct{}{}, 0
 		if m.join == nil {
 			continue
 		}
@@ -184,6 +189,7 @@ func (c *Coordinator) syncTimeout(g *group, nowMs int64) {
 	}
 	for _, v := range slices.Backward(g.members) {
 		if _, ok := g.pendingSync[v.id]; ok {
+			c.note(g, v, ReasonRebalanceTimeout, nil, nowMs)
 			c.removeMember(g, v)
 		}
 	}
@@ -211,6 +217,7 @@ func (c *Coordinator) sessionTimeout(g *group, t Timer, nowMs int64) {
 		c.touch(g, m, nowMs)
 		return
 	}
+	c.note(g, m, ReasonSessionTimeout, nil, nowMs)
 	c.removeMember(g, m)
 	c.afterRemoval(g, nowMs, nil)
 }

@@ -139,3 +139,11 @@ func deref(s *string) string {
 	}
 	return *s
 }
+
+// optional is the inverse of deref.
+func optional(s string) *string {
+	if s == "" {
+		return nil
+	}
+	return &s
+}

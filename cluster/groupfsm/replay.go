@@ -26,13 +26,13 @@ func (s *State) Replay(offset, producer int64, key, value []byte) error {
 	if len(key) < 2 {
 		return &RecordError{Offset: offset, Part: "key", Err: errShortKey}
 	}
-	switch version := int16(binary.BigEndian.Uint16(key)); version {
+	switch binary.BigEndian.Uint16(key) {
 	case 0, 1:
 		return s.replayOffset(offset, producer, key, value)
 	case 2:
 		return s.replayGroup(offset, key, value)
 	default:
-		return fmt.Errorf("%w %d at offset %d", ErrUnknownRecord, version, offset)
+		return s.replayConsumer(offset, key, value)
 	}
 }
 

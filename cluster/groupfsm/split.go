@@ -23,6 +23,10 @@ func GroupOf(req kmsg.Request) (groupID string, ok bool) {
 		if len(r.Groups) == 1 {
 			return r.Groups[0], true
 		}
+	case *kmsg.ConsumerGroupDescribeRequest:
+		if len(r.Groups) == 1 {
+			return r.Groups[0], true
+		}
 	default:
 		return Turn(req)
 	}
@@ -45,6 +49,14 @@ func Split(req kmsg.Request) []kmsg.Request {
 			})
 		}
 	case *kmsg.DescribeGroupsRequest:
+		if len(r.Groups) != 1 {
+			return split(r.Groups, wholeGroup, func(one []string) kmsg.Request {
+				part := *r
+				part.Groups = one
+				return &part
+			})
+		}
+	case *kmsg.ConsumerGroupDescribeRequest:
 		if len(r.Groups) != 1 {
 			return split(r.Groups, wholeGroup, func(one []string) kmsg.Request {
 				part := *r
@@ -103,6 +115,14 @@ func Merge(req kmsg.Request, parts []kmsg.Response) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.DescribeGroupsResponse)
 		for _, p := range parts {
 			if p, ok := p.(*kmsg.DescribeGroupsResponse); ok {
+				out.Groups = append(out.Groups, p.Groups...)
+			}
+		}
+		return out
+	case *kmsg.ConsumerGroupDescribeRequest:
+		out := r.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
+		for _, p := range parts {
+			if p, ok := p.(*kmsg.ConsumerGroupDescribeResponse); ok {
 				out.Groups = append(out.Groups, p.Groups...)
 			}
 		}

@@ -115,15 +115,16 @@ func (m *Metadata) without(gone func(memberID string) bool) *Metadata {
 
 // entry is the logged state of one group.
 type entry struct {
-	meta    *Metadata // nil: only offsets, a simple group
-	offsets map[TopicPartition]Offset
+	meta     *Metadata      // nil: only offsets, a simple group
+	consumer *consumerState // set instead of meta for a consumer group
+	offsets  map[TopicPartition]Offset
 	// pending holds offsets written inside transactions that are still open,
 	// by producer id.
 	pending map[int64]map[TopicPartition]Offset
 }
 
 func (e *entry) empty() bool {
-	return e.meta == nil && len(e.offsets) == 0 && len(e.pending) == 0
+	return e.meta == nil && e.consumer == nil && len(e.offsets) == 0 && len(e.pending) == 0
 }
 
 // State is the replicated state of one __consumer_offsets partition. It

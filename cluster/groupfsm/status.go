@@ -33,7 +33,7 @@ func (c *Coordinator) Positions() []Position {
 	out := make([]Position, 0, len(c.groups))
 	for _, id := range slices.Sorted(maps.Keys(c.groups)) {
 		g := c.groups[id]
-		p := Position{Group: id, State: g.state, Members: len(g.members)}
+		p := Position{Group: id, State: g.state, Members: g.headcount()}
 		for _, tp := range c.state.Offsets(id) {
 			o, _ := c.state.Offset(id, tp)
 			p.Commits = append(p.Commits, Commit{TopicPartition: tp, Offset: o.Offset})
@@ -49,7 +49,7 @@ func (c *Coordinator) Statuses(quietSinceMs int64) []Status {
 	var out []Status
 	for _, id := range slices.Sorted(maps.Keys(c.groups)) {
 		g := c.groups[id]
-		if len(g.members) == 0 {
+		if g.headcount() == 0 {
 			continue
 		}
 		s := Status{Group: id, State: g.state}

@@ -16,6 +16,10 @@ func (c *Coordinator) syncGroup(call Call, r *kmsg.SyncGroupRequest) {
 		return
 	}
 	g := c.lookup(r.Group, call.NowMs)
+	if g != nil && g.consumer != nil {
+		c.syncConsumerGroup(g, call, r)
+		return
+	}
 	if g == nil && r.Generation < firstGeneration {
 		c.syncError(p, codeUnknownMemberID)
 		return
@@ -29,7 +33,7 @@ func (c *Coordinator) syncGroup(call Call, r *kmsg.SyncGroupRequest) {
 	m, code := g.validate(r.MemberID, r.InstanceID)
 	switch {
 	case code != codeNone:
-	case r.Generation != g.generation:
+	case !g.isCurrent(m, r.Generation):
 		code = codeIllegalGeneration
 	case differs(r.ProtocolType, g.protocolType) || differs(r.Protocol, g.protocol):
 		code = codeInconsistentProtocol
@@ -72,6 +76,7 @@ func (c *Coordinator) writeAssignment(g *group, nowMs int64, given []kmsg.SyncGr
 	w := &write{
 		applied: func(nowMs int64) {
 			g.transition(Stable, g.stateMs) // as recorded
+			g.history.settled(c.wallMs(nowMs))
 			for _, m := range g.members {
 				m.assignment = assignment[m.id]
 				if m.sync != nil {
@@ -139,11 +144,14 @@ func (c *Coordinator) heartbeatCode(call Call, r *kmsg.HeartbeatRequest) int16 {
 	if g == nil {
 		return codeUnknownMemberID
 	}
+	if g.consumer != nil {
+		return c.classicHeartbeat(g, call, r)
+	}
 	m, code := g.validate(r.MemberID, r.InstanceID)
 	switch {
 	case code != codeNone:
 		return code
-	case r.Generation != g.generation:
+	case !g.isCurrent(m, r.Generation):
 		return codeIllegalGeneration
 	}
 	c.touch(g, m, call.NowMs)

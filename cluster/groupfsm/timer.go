@@ -15,6 +15,12 @@ const (
 	TimerSync
 	// TimerPersist retries an empty group's record after the log rejected it.
 	TimerPersist
+	// TimerConsumerSession ends the session of a consumer group's member.
+	TimerConsumerSession
+	// TimerConsumerRebalance removes a consumer group's member that does not revoke or rejoin in time.
+	TimerConsumerRebalance
+	// TimerAssign updates a consumer group's target on behalf of its classic members.
+	TimerAssign
 )
 
 // Timer is a deadline. Pass it to [Coordinator.Timeout] once AtMs has passed and the group is not
@@ -26,9 +32,12 @@ type Timer struct {
 	Kind TimerKind
 	// Group is the group's id.
 	Group string
-	// Member is the member's id for TimerSession.
+	// Member is the member's id for the deadlines of a member.
 	Member string
 }
+
+// Batches reports whether the deadline may be passed to [Coordinator.StageTimeout].
+func (t Timer) Batches() bool { return t.Kind >= TimerConsumerSession }
 
 // alarm is a deadline that moves often and has at most one live Timer. Postponing it costs nothing:
 // when the Timer fires early, a new one is emitted.

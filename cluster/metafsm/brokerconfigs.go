@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"chronik/cluster/topicconfig"
 )
 
 // brokerConfigLevel is the feature level that adds dynamic broker configurations.
@@ -11,6 +13,24 @@ const brokerConfigLevel = 2
 
 // HasBrokerConfigs reports whether the cluster's feature level allows [SetBrokerConfig].
 func (i *Image) HasBrokerConfigs() bool { return i.level >= brokerConfigLevel }
+
+// BrokerSettings returns the dynamic settings of a broker: its own over the cluster's defaults. It
+// parses the broker's values, so it is not for the hot path.
+func (i *Image) BrokerSettings(id int32) topicconfig.Dynamic {
+	return i.Defaults().With(Pairs(i.brokerOverrides(id)))
+}
+
+// SameSettings reports whether two images have the same values for [Image.BrokerSettings].
+func (i *Image) SameSettings(other *Image, id int32) bool {
+	return slices.Equal(i.Defaults().Overrides, other.Defaults().Overrides) && slices.Equal(i.brokerOverrides(id), other.brokerOverrides(id))
+}
+
+func (i *Image) brokerOverrides(id int32) []Override {
+	if b := i.Broker(id); b != nil {
+		return b.Overrides
+	}
+	return nil
+}
 
 // SetBrokerConfig changes a broker's dynamic configuration, which survives restarts. Set adds or
 // replaces keys; Unset removes them.

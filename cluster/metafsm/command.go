@@ -55,6 +55,8 @@ const (
 	KindRotateSecrets   Kind = 52
 	KindSetAccessPolicy Kind = 56
 	KindSetFirstUser    Kind = 57
+	KindSetConfig       Kind = 58
+	KindAlterQuotas     Kind = 59
 )
 
 // newCommand returns an empty command of a kind, or nil if there is none.
@@ -124,6 +126,10 @@ func newCommand(k Kind) Command {
 		return &SetAccessPolicy{}
 	case KindSetFirstUser:
 		return &SetFirstUser{}
+	case KindSetConfig:
+		return &SetConfig{}
+	case KindAlterQuotas:
+		return &AlterQuotas{}
 	default:
 		return nil
 	}
@@ -137,8 +143,9 @@ const (
 	// a new field or any other change to the behaviour of Apply belongs to the next unreleased
 	// level. Level 2 adds the epochs of new partitions (epochs.go), broker labels and
 	// configurations, users, ACLs, and topics without a cleanup policy. Level 3 adds [RestartMove].
-	// Level 4 adds the cluster's security settings.
-	MaxLevel uint32 = 4
+	// Level 4 adds the cluster's security settings. Level 5 adds cluster defaults, group
+	// configurations, client quotas and the consumer group protocol.
+	MaxLevel uint32 = 5
 	// MaxCommandBytes bounds an encoded command. The largest legitimate one
 	// creates a topic with MaxPartitions partitions.
 	MaxCommandBytes = 4 << 20

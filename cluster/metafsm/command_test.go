@@ -11,6 +11,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"chronik/cluster/authz"
+	"chronik/cluster/quota"
 )
 
 // samples holds one command of every kind with every field set.
@@ -22,12 +23,16 @@ func samples() []Command {
 		&CordonBroker{ID: 3, Cordoned: true},
 		&LabelBroker{ID: 3, Label: "db3"},
 		&SetBrokerConfig{ID: 3, Set: []Override{{"a", "b"}}, Unset: []string{"c"}, Replace: true},
+		&SetConfig{Resource: GroupResource, Name: "g", Set: []Override{{"a", "b"}}, Unset: []string{"c"}, Replace: true},
 		&SetCredentials{
 			Set: []Credential{{User: "u", Mechanism: 1, Iterations: 4096, Salt: "s", StoredKey: "k", ServerKey: "\xff"}}, Delete: []CredentialKey{{"v", 2}}, Seed: "x",
 		},
 		&SetAccessPolicy{Overrides: AccessOverrides{Enforce: SwitchOn, AllowIfNoACL: SwitchOff, Added: []string{"User:a"}, Removed: []string{"User:b"}}, Revision: 1},
 		&SetFirstUser{Credentials: []Credential{{User: "u", Salt: "s"}}, Seed: "seed", Secures: true},
 		&AlterACLs{Add: []authz.ACL{{Type: 2, Pattern: 3, Name: "t", Principal: "User:u", Host: "*", Operation: 4, Permission: 3}}, Remove: []authz.ACL{{Type: 3}}},
+		&AlterQuotas{Changes: []quota.Change{{
+			Entry: quota.Entry{Entity: quota.Entity{{Kind: quota.Named, Name: "u"}, {Kind: quota.Default}}, Limits: quota.Limits{1, 2, 0.5}}, Remove: [quota.NumKeys]bool{3: true},
+		}}},
 		&RotateSecrets{Set: []Credential{{User: "u", Mechanism: 1, Iterations: 4096, Salt: "s"}}, Seed: "x", Former: "y", Members: []int32{1, 2}},
 		&RemoveBroker{ID: 1},
 		&CreateShard{ID: 2, ShardKind: Data, Factor: 3, Nodes: []int32{1, 2, 3}},

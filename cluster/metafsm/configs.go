@@ -2,6 +2,7 @@ package metafsm
 
 import (
 	"errors"
+	"iter"
 	"slices"
 	"strings"
 
@@ -23,7 +24,15 @@ func PlanTopicConfig(i *Image, topic string, ops []topicconfig.Op) (*SetTopicCon
 	if t == nil {
 		return nil, unknownTopic(topic)
 	}
-	after, changed, err := topicconfig.Alter(t.OverrideMap(), ops)
+	current := t.OverrideMap()
+	for _, op := range ops { // A list starts from the value that the topic inherits.
+		if _, own := current[op.Key]; !own && (op.Kind == topicconfig.OpAppend || op.Kind == topicconfig.OpSubtract) {
+			if v, ok := i.Defaults().Inherited(t, op.Key); ok {
+				current[op.Key] = v
+			}
+		}
+	}
+	after, changed, err := topicconfig.Alter(current, ops)
 	if err != nil {
 		return nil, refuse(kerr.InvalidConfig, "%s", err.Error())
 	}
@@ -84,7 +93,7 @@ func (c *SetTopicConfig) apply(d *draft) Result {
 	}
 	t := *old
 	t.Overrides = after
-	t.deriveConfig()
+	t.deriveConfig(&d.image)
 	d.putTopic(&t)
 	return Result{Topic: &t}
 }
@@ -175,18 +184,25 @@ func checkOverrides(i *Image, os []Override, factor int16) Result {
 
 var defaultConfig = topicconfig.Default()
 
-// deriveConfig sets Config from Overrides. Topics without overrides share one.
-func (t *Topic) deriveConfig() {
-	if len(t.Overrides) == 0 {
+// deriveConfig sets Config from Overrides and the cluster's defaults. Topics without overrides
+// share one.
+func (t *Topic) deriveConfig(i *Image) {
+	t.Config = i.Defaults().topic
+	if t.Internal {
 		t.Config = &defaultConfig
-		return
 	}
-	c := topicconfig.Resolve(func(yield func(string, string) bool) {
-		for _, o := range t.Overrides {
+	if len(t.Overrides) > 0 {
+		t.Config = new(t.Config.With(Pairs(t.Overrides)))
+	}
+}
+
+// Pairs yields the keys and values of overrides.
+func Pairs(os []Override) iter.Seq2[string, string] {
+	return func(yield func(string, string) bool) {
+		for _, o := range os {
 			if !yield(o.Key, o.Value) {
 				return
 			}
 		}
-	})
-	t.Config = &c
+	}
 }

@@ -13,7 +13,7 @@ func TestSnapshotHasEveryField(t *testing.T) {
 	for round := range fields.Rounds {
 		var want state
 		fields.Fill(t, round, &want, "Image.topics", "Image.acls", "Shard.partitions", "Partition.Index", "Topic.Config", // derived
-			"Shard.closing", "Credential.lineage")
+			"Shard.closing", "Credential.lineage", "Image.quotas", "Image.defaults", "Image.groupConfigs", "GroupConfig.Values")
 		for i, s := range want.image.shards {
 			id := uint64(i) + 1000
 			s.closing = s.closing.put(id, id, struct{}{})

@@ -8,6 +8,7 @@ import (
 	"unsafe"
 
 	"chronik/cluster/authz"
+	"chronik/cluster/quota"
 )
 
 // Image is the state of the cluster's metadata at one applied index. It is
@@ -27,6 +28,10 @@ type Image struct {
 	decoySeed   Secret
 	acls        *authz.Rules // nil: none
 	access      access
+	quotas      *quota.Index // nil: none
+
+	defaults     *Defaults // nil: none
+	groupConfigs trie[string, *GroupConfig]
 }
 
 // counters holds the next IDs to assign. They never decrease.

@@ -9,6 +9,13 @@ import (
 
 const maxFeatures = 64
 
+// Feature levels that other packages check.
+const (
+	ConfigLevel           = 5 // cluster defaults and group configurations
+	QuotaLevel            = 5 // client quotas
+	ConsumerProtocolLevel = 5 // the consumer group protocol (KIP-848), and group.version 1
+)
+
 // SetLevel raises the cluster's feature level (R5). It fails with FEATURE_UPDATE_FAILED if a
 // registered broker does not support the level. The level never decreases.
 type SetLevel struct{ Level uint32 }

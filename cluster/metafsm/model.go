@@ -191,8 +191,8 @@ type Topic struct {
 	FollowsTarget bool // created with factor -1: follows the number of nodes (R19)
 	Partitions    []Partition
 	Overrides     []Override // sorted by key
-	// Config is derived from Overrides and is not part of the replicated state: two versions may
-	// have different defaults.
+	// Config is derived from Overrides and the cluster's defaults. It is not part of the replicated
+	// state: two versions may have different built-in defaults.
 	Config *topicconfig.Config
 }
 

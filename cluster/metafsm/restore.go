@@ -11,7 +11,7 @@ import (
 // are for what a bug could have written, because a machine must never start
 // from a state that its commands could not have made.
 func (s *state) rebuild() error {
-	for _, check := range []func() error{s.checkCounters, s.checkBrokers, s.checkShards, s.addTopics, s.checkMoves, s.checkFeatures, s.checkCredentials, s.addACLs, s.checkAccess} {
+	for _, check := range []func() error{s.checkCounters, s.checkBrokers, s.checkShards, s.addConfigs, s.addTopics, s.checkMoves, s.checkFeatures, s.checkCredentials, s.addACLs, s.checkAccess, s.addQuotas} {
 		if err := check(); err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"chronik/cluster/authz"
+	"chronik/cluster/quota"
 )
 
 // A snapshot is
@@ -42,7 +43,7 @@ func (e *SnapshotError) Unwrap() error { return e.Err }
 // immutable, so this may run beside Apply.
 func (i *Image) AppendSnapshot(dst []byte) []byte {
 	x := newWriter()
-	x.top(&state{image: i, topics: i.SortedTopics(), acls: i.acls.All()})
+	x.top(&state{image: i, topics: i.SortedTopics(), acls: i.acls.All(), quotas: i.quotas.All(), defaults: i.Defaults().Overrides, groupConfigs: i.GroupConfigs()})
 	start := len(dst)
 	dst = append(dst, snapshotMagic...)
 	dst = binary.BigEndian.AppendUint16(dst, snapshotFormat)
@@ -109,6 +110,10 @@ type state struct {
 	image  *Image
 	topics []*Topic // sorted by name
 	acls   []*authz.ACL
+	quotas []*quota.Entry
+
+	defaults     []Override
+	groupConfigs []*GroupConfig // sorted by name
 }
 
 func (s *state) fields(x *codec) {
@@ -132,6 +137,13 @@ func (s *state) fields(x *codec) {
 	}
 	if x.level >= accessLevel {
 		x.record(&i.access)
+	}
+	if x.level >= ConfigLevel {
+		list(x, &s.defaults, recordOf[Override])
+		list(x, &s.groupConfigs, pointerTo[GroupConfig])
+	}
+	if x.level >= QuotaLevel {
+		list(x, &s.quotas, pointerToQuota)
 	}
 }
 

@@ -125,7 +125,7 @@ func (d *draft) linkPartition(t *Topic, p Partition) {
 
 // insertTopic adds a topic that is not in the image.
 func (d *draft) insertTopic(t *Topic) {
-	t.deriveConfig()
+	t.deriveConfig(&d.image)
 	d.putTopic(t)
 	if canCollide(t.Name) {
 		x := &d.image.topics

@@ -34,33 +34,16 @@ func (b *bridge) event(level zerolog.Level, format string, args []any) {
 	if l == nil {
 		return
 	}
-	if e := l.WithLevel(level); level >= l.GetLevel() {
+	if e := l.WithLevel(level); e.Enabled() {
 		e.Str("component", "dragonboat").Str("package", b.pkg).Msg(fmt.Sprintf(format, args...))
 	}
 }
 
-func (b *bridge) enabled(level zerolog.Level) bool {
-	l := logSink.Load()
-	return l != nil && level >= l.GetLevel()
-}
+func (b *bridge) Debugf(format string, args ...any) { b.event(zerolog.TraceLevel, format, args) }
 
-func (b *bridge) Debugf(format string, args ...any) {
-	if b.enabled(zerolog.TraceLevel) {
-		b.event(zerolog.TraceLevel, format, args)
-	}
-}
+func (b *bridge) Infof(format string, args ...any) { b.event(zerolog.DebugLevel, format, args) }
 
-func (b *bridge) Infof(format string, args ...any) {
-	if b.enabled(zerolog.DebugLevel) {
-		b.event(zerolog.DebugLevel, format, args)
-	}
-}
-
-func (b *bridge) Warningf(format string, args ...any) {
-	if b.enabled(zerolog.DebugLevel) {
-		b.event(zerolog.DebugLevel, format, args)
-	}
-}
+func (b *bridge) Warningf(format string, args ...any) { b.event(zerolog.DebugLevel, format, args) }
 
 func (b *bridge) Errorf(format string, args ...any) { b.event(zerolog.ErrorLevel, format, args) }
 

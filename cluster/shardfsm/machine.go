@@ -17,7 +17,7 @@ const (
 	FirstLevel uint32 = 1
 	// MaxLevel is the highest level that this binary supports. Until it is released, further
 	// changes join this level.
-	MaxLevel uint32 = 4
+	MaxLevel uint32 = 5
 )
 
 // LevelError reports that a shard's level is above what this binary supports.

@@ -1,5 +1,4 @@
-// Package topicconfig defines Kafka's topic configurations, and the broker configurations that
-// nodes report, in typed tables.
+// Package topicconfig defines Kafka's topic, broker and group configurations in typed tables.
 //
 // Each row records how Chronik implements the key ([Honour]). Keys without effect are listed too,
 // because Kafka's tools set them and copy them with topics. [Unmet] identifies valid values that

@@ -51,8 +51,10 @@ func Parse(overrides map[string]*string) (Config, error) {
 
 // Resolve returns the defaults with those overrides applied that this version
 // understands. It is for stored values; requests go through Parse.
-func Resolve(overrides iter.Seq2[string, string]) Config {
-	c := defaults
+func Resolve(overrides iter.Seq2[string, string]) Config { return defaults.With(overrides) }
+
+// With is like [Resolve], but starts from c.
+func (c Config) With(overrides iter.Seq2[string, string]) Config { //nolint:gocritic // it returns a copy
 	for name, value := range overrides {
 		// A value from a newer version must not stop this one from serving.
 		_ = c.apply(name, value)

@@ -42,6 +42,15 @@ func cpu(pid int) time.Duration {
 	return time.Duration(ticks) * clockTick
 }
 
+// Written returns how many bytes processes have written to storage.
+func Written(pids []int) (sum int64) {
+	for _, pid := range pids {
+		n, _ := strconv.ParseInt(field(fmt.Sprintf("/proc/%d/io", pid), "write_bytes"), 10, 64) // 0 for a process that is gone
+		sum += n
+	}
+	return sum
+}
+
 // RSS returns the resident memory of processes in bytes.
 func RSS(pids []int) int64 {
 	sum := int64(0)

@@ -39,6 +39,7 @@ const (
 	KindHotMailbox      = "hot-mailbox"         // an actor receives more messages than it can handle
 	KindHangingTxn      = "hanging-transaction" // a transaction does not complete
 	KindStuckCompaction = "stuck-compaction"    // a partition's compaction is due and makes no progress
+	KindThrottled       = "throttled"           // a quota holds a client back most of the time
 	KindStalledGroup    = "stalled-group"       // a consumer group makes no progress
 	KindCertificate     = "certificate"         // a certificate or CRL expires, or cannot be used
 	KindInsecure        = "insecure"            // a secured cluster has a gap in its protection

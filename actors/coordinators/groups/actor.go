@@ -116,6 +116,8 @@ func (c *coordinator) Handle(ctx *runtime.Context, msg any) bool {
 			all = c.groups.Positions()
 		}
 		m.Reply(all)
+	case *inspect:
+		c.inspect(ctx, m)
 	case *TopicsDeleted:
 		c.removeTopics(ctx, m.Names)
 	case topicsKnown:

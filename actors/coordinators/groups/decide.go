@@ -18,43 +18,95 @@ func (c *coordinator) Busy(group string) bool { return c.groups.Busy(group) }
 
 // Admit implements host.Machine.
 func (c *coordinator) Admit(ctx *runtime.Context, r *host.Request) {
-	if group, ok := groupfsm.Turn(r.Body); ok {
+	group, turn := groupfsm.Turn(r.Body)
+	switch {
+	case groupfsm.Batches(r.Body):
+		c.admitBatched(ctx, group, r)
+	case turn:
 		c.Enqueue(ctx, group, r)
-	} else if _, ok := r.Body.(*kmsg.HeartbeatRequest); ok {
+	case r.Body.Key() == kmsg.Heartbeat.Int16():
 		c.Decide(ctx, r)
-	} else {
+	default:
 		c.Read(ctx, r)
 	}
 }
 
-// Decide implements host.Machine.
-func (c *coordinator) Decide(ctx *runtime.Context, r *host.Request) {
-	call := groupfsm.Call{NowMs: c.NowMs(ctx), ClientID: r.Client.ID, ClientHost: r.Client.Host, Guard: r.Client.Guard}
-	if join, ok := r.Body.(*kmsg.JoinGroupRequest); ok {
-		if code := c.opts.Memory.refuses(c.groups.Growth(join)); code != codeNone {
-			r.Reject(code)
+// admitBatched queues a request that can share an append, unless it is a heartbeat that changes nothing.
+func (c *coordinator) admitBatched(ctx *runtime.Context, group string, r *host.Request) {
+	token := c.Track(r)
+	if heartbeat, ok := r.Body.(*kmsg.ConsumerGroupHeartbeatRequest); ok {
+		fx, done := c.groups.Arrive(c.callOf(ctx, r, token), heartbeat)
+		if c.carryOut(ctx, fx); done {
 			return
 		}
-		if join.MemberID == "" {
-			call.Unique = newUUID(ctx)
-		}
 	}
-	call.Token = c.Track(r)
-	c.carryOut(ctx, c.groups.Decide(call, r.Body))
+	c.enqueueBatched(ctx, group, func() { c.decide(ctx, r, token, c.groups.Stage) })
+}
+
+func (c *coordinator) enqueueBatched(ctx *runtime.Context, group string, stage func()) {
+	c.EnqueueBatched(ctx, group, stage, func() { c.carryOut(ctx, c.groups.Flush(group, c.NowMs(ctx))) })
+}
+
+// Decide implements host.Machine.
+func (c *coordinator) Decide(ctx *runtime.Context, r *host.Request) {
+	c.decide(ctx, r, c.Track(r), c.groups.Decide)
+}
+
+func (c *coordinator) decide(ctx *runtime.Context, r *host.Request, token uint64, decide func(groupfsm.Call, kmsg.Request) groupfsm.Effects) {
+	if code := c.opts.Memory.refuses(c.groups.Growth(r.Body)); code != codeNone {
+		c.Reject(token, code)
+		return
+	}
+	call := c.callOf(ctx, r, token)
+	if needsMemberID(r.Body) {
+		call.Unique = newUUID(ctx)
+	}
+	c.carryOut(ctx, decide(call, r.Body))
+	c.account() // the next request may be decided within the same message
+}
+
+func (c *coordinator) callOf(ctx *runtime.Context, r *host.Request, token uint64) groupfsm.Call {
+	return groupfsm.Call{
+		Token: token, NowMs: c.NowMs(ctx),
+		ClientID: r.Client.ID, ClientHost: r.Client.Host, Guard: r.Client.Guard, MayDescribe: r.Client.MayDescribe,
+	}
+}
+
+func needsMemberID(req kmsg.Request) bool {
+	switch r := req.(type) {
+	case *kmsg.JoinGroupRequest:
+		return r.MemberID == ""
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		return r.MemberID == ""
+	default:
+		return false
+	}
 }
 
 // Timeout implements host.Machine.
 func (c *coordinator) Timeout(ctx *runtime.Context, t groupfsm.Timer, _ int64) {
+	if t.Batches() {
+		c.enqueueBatched(ctx, t.Group, func() { c.carryOut(ctx, c.groups.StageTimeout(t, c.NowMs(ctx))) })
+		return
+	}
 	c.EnqueueFunc(ctx, t.Group, func() { c.carryOut(ctx, c.groups.Timeout(t, c.NowMs(ctx))) })
 }
 
 // carryOut executes the effects of a decision.
 func (c *coordinator) carryOut(ctx *runtime.Context, fx groupfsm.Effects) {
-	c.Reply(fx.Replies)
+	for i, reply := range fx.Replies {
+		if groupfsm.Fatal(reply.Response) {
+			c.ReplyConfirmed(ctx, fx.Replies[i:i+1])
+		} else {
+			c.Reply(fx.Replies[i : i+1])
+		}
+	}
 	for _, t := range fx.Timers {
 		c.At(t.AtMs, t)
 	}
-	c.opts.Metrics.rebalances.Add(float64(fx.Rebalances))
+	if fx.Rebalances > 0 {
+		c.opts.Metrics.rebalances.Add(float64(fx.Rebalances))
+	}
 	if len(fx.Records) == 0 {
 		return
 	}

@@ -29,7 +29,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}),
 		rebalances: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "chronik_coordinator_rebalances_total",
-			Help: "Consumer group rebalances completed.",
+			Help: "Consumer group rebalances completed: classic generations and new target assignments.",
 		}),
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "chronik_coordinator_appends_refused_total",
@@ -40,7 +40,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			Help: "Records of __consumer_offsets that could not be read and were skipped.",
 		}),
 	}
-	for state := groupfsm.Empty; state <= groupfsm.Dead; state++ {
+	for state := groupfsm.Empty; state <= groupfsm.Reconciling; state++ {
 		m.groups.WithLabelValues(state.String()) // export 0 instead of no series
 	}
 	if reg != nil {
@@ -51,7 +51,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 
 // recount moves the gauges from one partition's earlier counts to its new ones.
 func (m *Metrics) recount(before, after map[groupfsm.GroupState]int) {
-	for state := groupfsm.Empty; state <= groupfsm.Dead; state++ {
+	for state := groupfsm.Empty; state <= groupfsm.Reconciling; state++ {
 		if d := after[state] - before[state]; d != 0 {
 			m.groups.WithLabelValues(state.String()).Add(float64(d))
 		}

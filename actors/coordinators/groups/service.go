@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/coordinators/host"
+	"chronik/actors/coordinators/statelog"
 	"chronik/actors/runtime"
 	"chronik/actors/serve/handlers"
 	"chronik/cluster/groupfsm"
@@ -38,7 +39,7 @@ func NewService(opts *Options) *Service {
 	s := &Service{ctx: ctx}
 	s.Set = host.NewSet(host.Kind{
 		Class: class, Topic: handlers.OffsetsTopic, TopicPartitions: opts.TopicPartitions, KeyType: 0,
-		LogActor: "grouplog", Protocol: requests,
+		LogActor: "grouplog", Log: statelog.Options{Certain: true}, Protocol: requests,
 		Props: func(partition host.Options) (runtime.Props, error) {
 			o := *opts
 			o.Host, o.Topics, o.ConfirmTopics, o.Metrics = partition, s.Node, s.confirmTopics, s.metrics

@@ -24,6 +24,9 @@ func (simTopics) Topic(name string) ([16]byte, int32, bool) {
 	return [16]byte{1}, 16, name == "orders"
 }
 
+func (simTopics) Names() []string { return []string{"orders"} }
+func (simTopics) Version() uint64 { return 1 }
+
 func (simTopics) Name(id [16]byte) (string, bool) { return "orders", id == [16]byte{1} }
 
 // simReplica is one replica of the partition, with what the log still has to

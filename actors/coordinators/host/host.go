@@ -104,6 +104,17 @@ func (n *Node) Name(id [16]byte) (string, bool) {
 	return t.Name, true
 }
 
+// Names implements groupfsm.Topics.
+func (n *Node) Names() (names []string) {
+	for _, t := range n.Image().SortedTopics() {
+		names = append(names, t.Name)
+	}
+	return names
+}
+
+// Version implements groupfsm.Topics.
+func (n *Node) Version() uint64 { return n.Image().Version() }
+
 // Host holds a node's coordinators, one Set per kind. Its methods pass the node's events to every
 // kind and do not block.
 type Host []*Set

@@ -5,10 +5,11 @@ import (
 	"chronik/cluster/groupfsm"
 )
 
-// work changes a key and waits in that key's queue. Exactly one field is set.
+// work changes a key and waits in that key's queue. Either request or run is set.
 type work struct {
 	request *Request
 	run     func()
+	flush   func() // see EnqueueBatched
 }
 
 // request rejects a request that this coordinator cannot serve now, or admits its parts.
@@ -47,6 +48,12 @@ func (c *Coordinator[T]) EnqueueFunc(ctx *runtime.Context, key string, run func(
 	c.enqueue(ctx, key, work{run: run})
 }
 
+// EnqueueBatched is EnqueueFunc for work that can share an append with its neighbors in the queue.
+// flush is called after run unless more such work follows. It must append what run has held back.
+func (c *Coordinator[T]) EnqueueBatched(ctx *runtime.Context, key string, run, flush func()) {
+	c.enqueue(ctx, key, work{run: run, flush: flush})
+}
+
 func (c *Coordinator[T]) enqueue(ctx *runtime.Context, key string, w work) {
 	c.lead.queues[key] = append(c.lead.queues[key], w)
 	c.lead.queued++
@@ -70,6 +77,9 @@ func (c *Coordinator[T]) Resume(ctx *runtime.Context, key string) {
 			c.machine.Decide(ctx, w.request)
 		} else {
 			w.run()
+		}
+		if rest := l.queues[key]; w.flush != nil && (rest == nil || rest[0].flush == nil) {
+			w.flush()
 		}
 	}
 }

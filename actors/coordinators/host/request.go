@@ -33,6 +33,8 @@ type Client struct {
 	ID, Host string
 	// Guard is set for a TxnOffsetCommit whose transaction was verified; see groupfsm.Call.
 	Guard uint64
+	// MayDescribe is the client's permission on topics; see groupfsm.Call.
+	MayDescribe func(topic string) bool
 }
 
 // Request is a Kafka request for one coordinator, which owns it until it has responded. All keys

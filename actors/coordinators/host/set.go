@@ -39,7 +39,7 @@ type coordinatorRef struct {
 // NewSet returns the empty set of a kind.
 func NewSet(kind Kind) *Set {
 	s := &Set{Kind: kind, refs: make(map[int32]coordinatorRef), spawned: make(map[int32]int)}
-	s.Router = Router{Protocol: kind.Protocol, Partitions: s.partitions, Lookup: s.lookup}
+	s.Router = Router{Protocol: kind.Protocol, Partitions: s.partitions, Lookup: s.Ref}
 	return s
 }
 
@@ -82,7 +82,8 @@ func (s *Set) partitions() int32 {
 	return s.Kind.TopicPartitions
 }
 
-func (s *Set) lookup(index int32) *runtime.Ref {
+// Ref returns the coordinator of a partition, or nil if it is not hosted here.
+func (s *Set) Ref(index int32) *runtime.Ref {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.refs[index].ref

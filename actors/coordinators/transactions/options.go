@@ -1,12 +1,8 @@
 package transactions
 
 import (
-	"strconv"
-	"time"
-
 	"chronik/actors/coordinators/host"
 	"chronik/actors/runtime"
-	"chronik/cluster/metafsm"
 	"chronik/cluster/topicconfig"
 	"chronik/cluster/txnfsm"
 )
@@ -40,7 +36,7 @@ type Options struct {
 // Props returns the actor of one partition.
 func Props(opts Options) (runtime.Props, error) {
 	if opts.Config == nil {
-		opts.Config = func() txnfsm.Config { return ConfigOf(nil) }
+		opts.Config = func() txnfsm.Config { return ConfigOf(topicconfig.Dynamic{}) }
 	}
 	if opts.OnEnd == nil {
 		opts.OnEnd = func(txnfsm.End) {}
@@ -55,19 +51,9 @@ func Props(opts Options) (runtime.Props, error) {
 	})
 }
 
-// ConfigOf returns the transaction settings of a node, or the defaults for nil.
-func ConfigOf(b *metafsm.Broker) (c txnfsm.Config) {
-	if b != nil {
-		for key, d := range map[string]*time.Duration{
-			topicconfig.TransactionMaxTimeout: &c.MaxTimeout, topicconfig.TransactionCleanup: &c.CleanupInterval,
-			topicconfig.TransactionalIDExpiration: &c.IDExpiration,
-		} {
-			if v, ok := b.Override(key); ok {
-				ms, _ := strconv.ParseInt(v, 10, 64) // an invalid value yields 0, which means the default
-				*d = time.Duration(ms) * time.Millisecond
-			}
-		}
-	}
+// ConfigOf returns the transaction settings that result from a node's dynamic settings.
+func ConfigOf(d topicconfig.Dynamic) txnfsm.Config { //nolint:gocritic // callers pass a result
+	c := txnfsm.Config{MaxTimeout: d.TxnMaxTimeout.Value, CleanupInterval: d.TxnCleanup.Value, IDExpiration: d.TxnIDExpiration.Value}
 	c.EnsureDefaults()
 	return c
 }

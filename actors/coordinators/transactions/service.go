@@ -55,7 +55,7 @@ func NewService(opts *Options) *Service {
 func (s *Service) props(opts Options, partition host.Options) (runtime.Props, error) {
 	takeover := new(Takeover)
 	opts.Host, opts.Topics = partition, s.Node
-	opts.Config = func() txnfsm.Config { return ConfigOf(s.Node.Image().Broker(s.Node.ID())) }
+	opts.Config = func() txnfsm.Config { return ConfigOf(s.Node.Image().BrokerSettings(s.Node.ID())) }
 	opts.Mark = func(m txnfsm.Markers, marked func([]txnfsm.TopicPartition)) { s.mark(takeover, m, marked) }
 	opts.ProducerID = func() (int64, bool) {
 		id, wait := s.IDs.take()

@@ -9,6 +9,7 @@ import (
 
 	"chronik/actors/runtime"
 	"chronik/actors/serve/conn"
+	"chronik/actors/serve/quota"
 	"chronik/actors/shards/retention"
 	"chronik/cluster/groupfsm"
 	"chronik/protocol/adminapi"
@@ -30,6 +31,9 @@ type Facts struct {
 	Clock        Clock
 	// Compaction lists the partitions whose compaction is stuck.
 	Compaction []retention.Stall
+	// Throttled lists the clients that quotas have throttled in the last minute, the most throttled
+	// first.
+	Throttled []quota.Throttling
 	// Certificates has one entry for each of the node's TLS servers.
 	Certificates []Certificate
 	// Weaknesses lists the known security problems.

@@ -39,7 +39,7 @@ func judge(f *Facts) []symptom {
 	for i := range f.Transactions {
 		out = append(out, judgeTransaction(&f.Transactions[i]))
 	}
-	return append(out, slices.Concat(judgeSettings(f), judgeRequests(f), judgeCredits(f), judgeDisk(f), judgeClock(f), judgeCompaction(f), judgeCertificates(f), judgeSecurity(f), judgeRacks(f.Racks))...)
+	return append(out, slices.Concat(judgeSettings(f), judgeRequests(f), judgeCredits(f), judgeDisk(f), judgeClock(f), judgeCompaction(f), judgeQuotas(f), judgeCertificates(f), judgeSecurity(f), judgeRacks(f.Racks))...)
 }
 
 // judgeLink reports an unreachable peer. The subject is the link if a third node reaches both ends,

@@ -45,7 +45,7 @@ func (r *Record) Examine(f *Facts) []adminapi.Finding {
 // order lists the kinds of findings, causes before their effects.
 var order = []string{
 	adminapi.KindSilentNode, adminapi.KindMisconfigured, adminapi.KindCutLink, adminapi.KindFullDisk, adminapi.KindSlowDisk, adminapi.KindStuckActor, adminapi.KindDamaged, adminapi.KindWrongClock, adminapi.KindLeaderless,
-	adminapi.KindLostAppend, adminapi.KindLostRequest, adminapi.KindCreditLeak, adminapi.KindUnderReplicated, adminapi.KindRackQuorum, adminapi.KindHotMailbox, adminapi.KindHangingTxn, adminapi.KindStuckCompaction, adminapi.KindStalledGroup, adminapi.KindCertificate,
+	adminapi.KindLostAppend, adminapi.KindLostRequest, adminapi.KindCreditLeak, adminapi.KindUnderReplicated, adminapi.KindRackQuorum, adminapi.KindHotMailbox, adminapi.KindHangingTxn, adminapi.KindStuckCompaction, adminapi.KindThrottled, adminapi.KindStalledGroup, adminapi.KindCertificate,
 	adminapi.KindInsecure,
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"chronik/actors/coordinators/transactions"
 	"chronik/actors/health/doctor"
+	"chronik/cluster/topicconfig"
 	"chronik/cluster/txnfsm"
 	"chronik/protocol/adminapi"
 )
@@ -109,9 +110,9 @@ func (x *Monitor) txnFacts(now time.Time) (out []doctor.Transaction) {
 // hanging returns the oldest transaction of each partition led here, if it has been open for
 // longer than any coordinator allows.
 func (x *Monitor) hanging() (out []doctor.Transaction) {
-	image, longest := x.Image.Load(), transactions.ConfigOf(nil).MaxTimeout // some may have begun before it was lowered
+	image, longest := x.Image.Load(), transactions.ConfigOf(topicconfig.Dynamic{}).MaxTimeout // some may have begun before it was lowered
 	for _, node := range image.Brokers() {
-		longest = max(longest, transactions.ConfigOf(node).MaxTimeout)
+		longest = max(longest, transactions.ConfigOf(image.BrokerSettings(node.ID)).MaxTimeout)
 	}
 	before := x.Clock.Latest().Add(-longest)
 	for t := range image.Topics() {

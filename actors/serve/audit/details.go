@@ -97,17 +97,26 @@ func (d *Details) Topic(name string, id [16]byte) string {
 	return name
 }
 
-// Setting adds a configuration change. It omits values for brokers and invalid configurations,
-// which may be passwords.
+// Setting adds a configuration change. It omits the values of keys that may be unknown, because
+// they may be passwords.
 func (d *Details) Setting(code int16, kind kmsg.ConfigResourceType, of, how, key string, value *string) {
+	known := code == 0 && how != "reset"
 	switch of = cut(of, textMax); {
-	case kind != kmsg.ConfigResourceTypeTopic:
-		d.Add(code, "broker %s: %s %s", of, how, key)
-	case value == nil || code == kerr.InvalidConfig.Code:
-		d.Add(code, "%s: %s %s", of, how, key)
+	case kind == kmsg.ConfigResourceTypeTopic:
+		known = code != kerr.InvalidConfig.Code
+	case kind == kmsg.ConfigResourceTypeGroupConfig:
+		of = "group " + of
+	case kind == kmsg.ConfigResourceTypeBrokerLogger:
+		of = "logger of broker " + of
+	case kind == kmsg.ConfigResourceTypeBroker && of == "":
+		of = "cluster defaults"
 	default:
-		d.Add(code, "%s: %s %s=%s", of, how, key, *value)
+		of = "broker " + of
 	}
+	if value != nil && known {
+		key += "=" + *value
+	}
+	d.Add(code, "%s: %s %s", of, how, key)
 }
 
 // ToOffset precedes the offset in the item of a commit.

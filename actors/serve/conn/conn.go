@@ -50,6 +50,10 @@ type Conn struct {
 	prefix [4]byte // of the frame that is being read
 	paused time.Duration
 
+	muted      bool         // mutedUntil may be in the future; belongs to the reader
+	mutedUntil atomic.Int64 // nanoseconds since opened; see [Conn.Mute]
+	lingers    atomic.Bool  // see [Conn.Linger]
+
 	reading atomic.Int64 // claimed for a request that is not in the outbox yet
 	short   atomic.Int64 // claimed of Budget.short
 	away    atomic.Bool  // the reader is waiting for something other than the client
@@ -205,6 +209,9 @@ func (c *Conn) readLoop() (err error) {
 			c.log.Error().Err(err).Bytes("stack", stack()).Msg("bug: request handling panicked")
 		}
 	}()
+	if err := c.pause(); err != nil { // see [Server.admit]
+		return err
+	}
 	if c.sealed != nil {
 		if err := c.handshake(); err != nil {
 			return err

@@ -40,6 +40,11 @@ func (c *Conn) readRequest() error {
 	if err != nil {
 		return cmp.Or(c.failing, err)
 	}
+	if c.muted {
+		if err := c.awaitUnmute(); err != nil {
+			return err
+		}
+	}
 	r := c.outbox.get()
 	if r == nil || c.failed.Load() != nil {
 		return net.ErrClosed

@@ -58,6 +58,11 @@ type Options struct {
 	ConnsMax int
 	// SpareIdle is how long an idle connection is safe from eviction. 0 means 10 s.
 	SpareIdle time.Duration
+	// Connect, if set, decides on a new connection: it is held for some time, and then served if
+	// ok, or else closed. It must not block.
+	Connect func(from net.Addr) (hold time.Duration, ok bool)
+	// Unmuted, if set, reports whether an API is served during a [Conn.Mute].
+	Unmuted func(key protocol.APIKey) bool
 	// Faults injects faults for chaos tests. It may be nil.
 	Faults *Faults
 	Logger zerolog.Logger
@@ -104,6 +109,7 @@ type Server struct {
 	// leaving holds closed connections that still have pending requests.
 	leaving map[*Conn]struct{}
 
+	held    atomic.Int64  // rejected connections that are still open; see [Server.admit]
 	lent    atomic.Int64  // claimed by timed-out requests whose handlers have not finished
 	crowded chan struct{} // signals that unread responses take too much memory
 }
@@ -151,7 +157,12 @@ func (s *Server) start(nc net.Conn) {
 	if tc, ok := nc.(*net.TCPConn); ok {
 		tc.SetNoDelay(true) //nolint:errcheck // the default already
 	}
+	hold, ok := s.admit(nc)
+	if !ok {
+		return
+	}
 	c := newConn(s, nc)
+	c.paused = hold
 	s.replaceIdle()
 	s.mu.Lock()
 	if len(s.conns) >= s.opts.ConnsMax || s.ctx.Err() != nil {

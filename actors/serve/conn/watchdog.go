@@ -78,7 +78,7 @@ func (c *Conn) closeReason(now time.Time) error {
 	}
 	switch {
 	case c.away.Load():
-		if hungUp(c.socket) {
+		if c.abandoned() {
 			return errGone
 		}
 	case at.writing:
@@ -86,7 +86,7 @@ func (c *Conn) closeReason(now time.Time) error {
 			return errUnread
 		}
 	case at.waits:
-		if now.Sub(at.since) > watchInterval/2 && hungUp(c.socket) {
+		if now.Sub(at.since) > watchInterval/2 && c.abandoned() {
 			return errGone
 		}
 	case now.Sub(at.since) > opts.IdleTimeout && now.Sub(c.seen.busy) > opts.IdleTimeout:
@@ -98,7 +98,7 @@ func (c *Conn) closeReason(now time.Time) error {
 // idle reports whether a connection has nothing in flight, and approximately since when.
 func (c *Conn) idle() (bool, time.Time) {
 	at := c.outbox.snapshot()
-	return !at.writing && !at.waits && at.unread == 0 && c.reading.Load() == 0, at.since
+	return !at.writing && !at.waits && at.unread == 0 && c.reading.Load() == 0 && c.MutedMs() == 0, at.since
 }
 
 // disconnected reports whether the client has disconnected while the reader is not reading.

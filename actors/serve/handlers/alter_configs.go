@@ -8,7 +8,7 @@ import (
 	"chronik/cluster/topicconfig"
 )
 
-// alterConfigs serves AlterConfigs. The request replaces all overrides of a topic or broker.
+// alterConfigs serves AlterConfigs. The request replaces all overrides of a resource.
 func (h *Handler) alterConfigs(r *conn.Request, req kmsg.Request) kmsg.Response {
 	q := req.(*kmsg.AlterConfigsRequest)
 	resp := q.ResponseKind().(*kmsg.AlterConfigsResponse)

@@ -78,6 +78,8 @@ const (
 	failResponse
 	// unknownValues: the handler changes nothing, and returns -1 for what it could not find out.
 	unknownValues
+	// localState: the handler changes nothing, and returns this node's state, which may be stale.
+	localState
 )
 
 // Values of API.weight.

@@ -54,32 +54,34 @@ const levelFeature = "chronik.level"
 // transactionFeature tells clients that epochs rise with each transaction (KIP-890).
 const transactionFeature = "transaction.version"
 
-// features adds the supported and finalized features. It reports transaction.version, which clients
-// use. It omits metadata.version, which would promise Kafka's metadata records, and group.version,
-// which would promise an unsupported protocol.
+// features adds the supported and finalized features. It omits metadata.version, which would
+// promise Kafka's metadata records.
 func (h *Handler) features(resp *kmsg.ApiVersionsResponse) {
-	s := kmsg.NewApiVersionsResponseSupportedFeature()
-	s.Name, s.MinVersion, s.MaxVersion = levelFeature, 1, int16(h.opts.Config.MaxLevel) //nolint:gosec // small numbers
-	resp.SupportedFeatures = append(resp.SupportedFeatures, s)
-	if h.opts.Transactions != nil {
+	support := func(name string, low, high int16) {
 		s := kmsg.NewApiVersionsResponseSupportedFeature()
-		s.Name, s.MaxVersion = transactionFeature, 2
+		s.Name, s.MinVersion, s.MaxVersion = name, low, high
 		resp.SupportedFeatures = append(resp.SupportedFeatures, s)
 	}
-	image := h.opts.Metadata.Image()
-	resp.FinalizedFeaturesEpoch = int64(image.Version()) //nolint:gosec // an index
-	add := func(name string, level int16) {
+	finalize := func(name string, level int16) {
 		f := kmsg.NewApiVersionsResponseFinalizedFeature()
 		f.Name, f.MinVersionLevel, f.MaxVersionLevel = name, 1, level
 		resp.FinalizedFeatures = append(resp.FinalizedFeatures, f)
 	}
-	add(levelFeature, int16(image.Level())) //nolint:gosec // small numbers
-	if h.transactional() {
-		add(transactionFeature, 2)
+	image := h.opts.Metadata.Image()
+	resp.FinalizedFeaturesEpoch = int64(image.Version())    //nolint:gosec // an index
+	support(levelFeature, 1, int16(h.opts.Config.MaxLevel)) //nolint:gosec // small numbers
+	finalize(levelFeature, int16(image.Level()))            //nolint:gosec // small numbers
+	for _, f := range derivedFeatures {
+		if h.opts.Config.MaxLevel >= f.level {
+			support(f.name, 0, f.version)
+		}
+		if image.Level() >= f.level {
+			finalize(f.name, f.version)
+		}
 	}
 	for _, f := range image.Features() {
-		if f.Name != transactionFeature {
-			add(f.Name, f.Level)
+		if derivedFeatureAt(f.Name) < 0 {
+			finalize(f.Name, f.Level)
 		}
 	}
 }

@@ -50,9 +50,10 @@ type permissions struct {
 	rules      *authz.Rules
 	client     authz.Client
 	// For logging and auditing denials.
-	h    *Handler
-	conn *conn.Conn
-	api  *API
+	h        *Handler
+	conn     *conn.Conn
+	api      *API
+	clientID string
 }
 
 // authorizer returns the authorizer of the current policy, or nil if ACLs are not enforced.
@@ -85,7 +86,7 @@ func (h *Handler) permissionsOf(r *conn.Request) permissions {
 	}
 	return permissions{
 		authorizer: a, rules: h.opts.Metadata.Image().ACLs(), client: authz.ClientOf(r.Conn.User(), r.Conn.RemoteAddr()),
-		h: h, conn: r.Conn, api: rows[r.Header.Key],
+		h: h, conn: r.Conn, api: rows[r.Header.Key], clientID: string(r.Header.ClientID),
 	}
 }
 
@@ -105,6 +106,7 @@ func (a *permissions) may(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name 
 		return allowed
 	}
 	a.h.opts.Audit.Refused(a.conn, a.api.Key, &a.api.audit, op, kind, name)
+	a.noteDenial(op, kind, name)
 	a.h.denials.Info().Str("user", a.client.User).Stringer("host", a.client.Host).Stringer("operation", op).
 		Stringer("type", kind).Str("name", name).Msg("request denied by ACLs; see chronik acl explain")
 	return false

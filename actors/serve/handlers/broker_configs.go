@@ -2,7 +2,6 @@ package handlers
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,50 +11,88 @@ import (
 
 	"chronik/cluster/metafsm"
 	"chronik/cluster/topicconfig"
+	"chronik/protocol/text"
 )
 
-// alterBrokerConfig changes a broker's dynamic configuration. Deleting a key always succeeds, even
-// an unknown one, because Kafka's tools clear every key that they might have set.
+// alterBrokerConfig changes the dynamic configuration of a broker, or with an empty name the
+// cluster's defaults. Deleting a key always succeeds, even an unknown one, because Kafka's tools
+// clear every key that they might have set.
 func (h *Handler) alterBrokerConfig(ctx context.Context, validateOnly bool, a *alteration) itemResult {
-	cmd := &metafsm.SetBrokerConfig{Replace: a.replace}
-	values := make(map[string]*string, len(a.ops))
-	for _, op := range a.ops {
-		if op.Kind == topicconfig.OpDelete {
-			cmd.Unset = append(cmd.Unset, op.Key)
-			continue
-		}
-		err := topicconfig.CheckBroker(op)
-		switch {
-		case errors.Is(err, topicconfig.ErrStatic):
-			return rejection(kerr.InvalidRequest, "%s is not a dynamic broker configuration. See 'chronik start --help' for the settings of a node.", op.Key)
-		case err != nil:
-			return rejection(kerr.InvalidConfig, "%s", err.Error())
-		}
-		values[op.Key] = op.Value
-	}
-	cmd.Set = overrides(values)
 	image := h.opts.Metadata.Image()
+	set, unset, res := a.resolve(func(op *topicconfig.Op) (string, itemResult) { return brokerValue(image, op, a.name == "") })
 	switch {
-	case a.name == "" && len(cmd.Set) == 0:
-		return itemResult{} // there are no cluster-wide defaults
+	case res.err != nil:
+		return res
 	case a.name == "":
-		return rejection(kerr.InvalidRequest, "Cluster-wide broker defaults are not supported. Specify a broker id.")
-	case !image.HasBrokerConfigs() && len(cmd.Set) == 0:
+		return h.setConfig(ctx, validateOnly, &metafsm.SetConfig{Resource: metafsm.ClusterDefaults, Set: set, Unset: unset, Replace: a.replace})
+	case !image.HasBrokerConfigs() && len(set) == 0:
 		return itemResult{}
 	case !image.HasBrokerConfigs():
-		return rejection(kerr.InvalidRequest, "Dynamic broker configuration requires feature level 2. Upgrade all nodes, then run 'chronik cluster features upgrade'.")
+		return needsLevel("Dynamic broker configuration", 2)
+	}
+	for _, o := range set { // Below this level, nodes that would ignore the other keys may be members.
+		if !slices.Contains(firstBrokerKeys, o.Key) && image.Level() < metafsm.ConfigLevel {
+			return needsLevel("Setting "+o.Key, metafsm.ConfigLevel)
+		}
 	}
 	id, err := strconv.ParseInt(a.name, 10, 32)
 	if err != nil {
 		return rejection(kerr.InvalidRequest, "%q is not a valid broker id.", a.name)
 	}
-	cmd.ID = int32(id)
+	cmd := &metafsm.SetBrokerConfig{ID: int32(id), Set: set, Unset: unset, Replace: a.replace}
 	spareAccessFlags(cmd)
 	decision := metafsm.Decide(image, cmd)
 	if decision.Code != 0 || validateOnly {
 		return fromResult(&decision)
 	}
 	return h.propose(ctx, cmd)
+}
+
+// firstBrokerKeys are the keys that can be set for a broker from feature level 2.
+var firstBrokerKeys = []string{
+	topicconfig.LeaderRate, topicconfig.FollowerRate,
+	topicconfig.TransactionMaxTimeout, topicconfig.TransactionCleanup, topicconfig.TransactionalIDExpiration,
+}
+
+// brokerValue returns the value that an operation gives a broker key.
+func brokerValue(image *metafsm.Image, op *topicconfig.Op, forCluster bool) (string, itemResult) {
+	k, known := topicconfig.LookupBroker(op.Key)
+	switch {
+	case !known:
+		return "", rejection(kerr.InvalidRequest, "%s is not a dynamic broker configuration. %s", op.Key, nearestBrokerKey(op.Key))
+	case k.Scope == topicconfig.Static && k.Topic != "":
+		return "", rejection(kerr.InvalidRequest, "%s is not a dynamic broker configuration, because its value would change nothing. %s", op.Key, k.Doc)
+	case k.Scope == topicconfig.Static:
+		return "", rejection(kerr.InvalidRequest, "%s is not a dynamic broker configuration. See 'chronik start --help' for the settings of a node.", op.Key)
+	case k.Scope == topicconfig.ClusterWide && !forCluster:
+		return "", rejection(kerr.InvalidRequest, "%s cannot be set for a single broker. Set it as a cluster default, with 'chronik config set' or --entity-default.", op.Key)
+	}
+	current, ok := image.Defaults().Override(op.Key) // Only cluster-wide keys are lists.
+	if !ok {
+		current = k.Default
+	}
+	value, err := op.Result(k.Type, current)
+	if err == nil {
+		err = k.Check(value)
+	}
+	return value, invalidConfig(err)
+}
+
+// nearestBrokerKey returns a hint for an unknown broker key.
+func nearestBrokerKey(name string) string {
+	var names []string
+	for _, k := range topicconfig.BrokerKeys() {
+		if k.Scope != topicconfig.Static {
+			names = append(names, k.Name)
+		}
+	}
+	if k, ok := topicconfig.Lookup(name); ok && k.Synonym != "" {
+		return "Did you mean " + k.Synonym + "?"
+	}
+	if near := text.Nearest(name, names); near != "" {
+		return "Did you mean " + near + "?"
+	}
+	return "'chronik config describe --all' lists the keys."
 }
 
 // kafkaAuthorizer is the class name by which tools recognize a cluster with ACLs.
@@ -65,22 +102,25 @@ const kafkaAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer
 // names of the broker's listeners that are exempt from ACLs, separated by commas.
 const ExemptListenersKey = "chronik.acl.exempt.listeners"
 
-// brokerSetting returns a read-only broker configuration. The access policy can change at run time.
-func (h *Handler) brokerSetting(name string) (string, bool) {
-	switch p := h.authorizer().Policy(); name {
+// brokerSetting returns the node's own value of a broker key. The access policy and the feature
+// level can change at run time.
+func (h *Handler) brokerSetting(image *metafsm.Image, name string) (string, bool) {
+	switch name {
 	case "authorizer.class.name":
-		return kafkaAuthorizer, p.Enforced
+		return kafkaAuthorizer, h.authorizer().Policy().Enforced
 	case "super.users":
-		return strings.Join(p.SuperUsers, ";"), true
+		return strings.Join(h.authorizer().Policy().SuperUsers, ";"), true
 	case "allow.everyone.if.no.acl.found":
-		return strconv.FormatBool(p.AllowIfNoACL), true
+		return strconv.FormatBool(h.authorizer().Policy().AllowIfNoACL), true
+	case "group.coordinator.rebalance.protocols":
+		return "classic,consumer", image.Level() >= metafsm.ConsumerProtocolLevel
 	}
 	v, ok := h.opts.Config.BrokerConfigs[name]
 	return v, ok
 }
 
 // describeExemptListeners returns [ExemptListenersKey] if it is among names.
-func (h *Handler) describeExemptListeners(names []string) []kmsg.DescribeConfigsResponseResourceConfig {
+func (h *Handler) describeExemptListeners(names []string) []configEntry {
 	if !slices.Contains(names, ExemptListenersKey) {
 		return nil
 	}
@@ -90,7 +130,7 @@ func (h *Handler) describeExemptListeners(names []string) []kmsg.DescribeConfigs
 	if h.authorizer().ExemptsPlaintext() {
 		c.Value = new(strings.Join(h.opts.Config.PlaintextListeners, ","))
 	}
-	return []kmsg.DescribeConfigsResponseResourceConfig{c}
+	return []configEntry{c}
 }
 
 // spareAccessFlags keeps a client's change from removing the access flags that a node has published
@@ -102,7 +142,7 @@ func spareAccessFlags(cmd *metafsm.SetBrokerConfig) {
 	}
 	cmd.Replace = false
 	for _, k := range topicconfig.BrokerKeys() {
-		if k.Dynamic && !slices.ContainsFunc(cmd.Set, func(o metafsm.Override) bool { return o.Key == k.Name }) {
+		if k.Scope == topicconfig.PerBroker && !slices.ContainsFunc(cmd.Set, func(o metafsm.Override) bool { return o.Key == k.Name }) {
 			cmd.Unset = append(cmd.Unset, k.Name)
 		}
 	}

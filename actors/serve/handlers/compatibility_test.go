@@ -25,11 +25,9 @@ type unsupported struct {
 func unsupportedAPIs(t *testing.T) []unsupported {
 	t.Helper()
 	all := []unsupported{
-		{names: "Quotas", Reason: "Quotas are not supported."},
-		{names: "UpdateFeatures", Reason: "Use `chronik cluster features upgrade`."},
 		{names: "^(Consumer|Streams)Group", Reason: "Only the classic group protocol is supported. It is the clients' default."},
 		{names: "Share", Reason: "Share groups are not supported."},
-		{names: "Telemetry|ListConfigResources", Reason: "Client metrics are not collected."},
+		{names: "Telemetry", Reason: "Client metrics are not collected."},
 		{names: "DelegationToken", Reason: "Delegation tokens are not supported."},
 		{names: "AlterReplicaLogDirs", Reason: "A node has one log directory."},
 		{names: "RaftVoter|Controller", Reason: "The cluster manages its voters automatically."},
@@ -59,6 +57,7 @@ func TestCompatibilityIsGenerated(t *testing.T) {
 	var b strings.Builder
 	require.NoError(t, page.Execute(&b, map[string]any{
 		"APIs": Table(), "Unsupported": unsupportedAPIs(t), "TopicKeys": topicconfig.Keys(), "BrokerKeys": topicconfig.BrokerKeys(),
+		"GroupKeys": topicconfig.GroupKeys(),
 	}))
 	golden.Check(t, "docs/reference/compatibility.md", b.String())
 }

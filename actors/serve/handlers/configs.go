@@ -2,6 +2,8 @@ package handlers
 
 import (
 	"context"
+	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,6 +12,8 @@ import (
 	"chronik/cluster/metafsm"
 	"chronik/cluster/topicconfig"
 )
+
+const otherResources = "Only topics, brokers, broker loggers and groups have configurations."
 
 // configResource identifies the resource of a configuration.
 type configResource struct {
@@ -49,6 +53,9 @@ func (a *alteration) malformed() string {
 	if a.kind == kmsg.ConfigResourceTypeTopic && a.name == "" {
 		return "Default topic configurations are not supported. Specify a topic name."
 	}
+	if a.kind == kmsg.ConfigResourceTypeGroupConfig && a.name == "" {
+		return "Specify a group name. The defaults of groups are the broker configurations group.consumer.*."
+	}
 	named := make(map[string]bool, len(a.ops))
 	for _, op := range a.ops {
 		switch {
@@ -69,7 +76,7 @@ func (h *Handler) alterEach(r *conn.Request, resources []alteration, validateOnl
 	defer cancel()
 	named := countByKey(resources, func(a *alteration) configResource { return a.configResource })
 	out := make([]itemResult, len(resources))
-	unconfirmed := h.opts.Metadata.Confirm(ctx)
+	confirm := sync.OnceValue(func() error { return h.opts.Metadata.Confirm(ctx) })
 	may := h.permissionsOf(r)
 	for i := range resources {
 		denied := may.configures(toAlterConfigs, resources[i].configResource)
@@ -78,12 +85,16 @@ func (h *Handler) alterEach(r *conn.Request, resources []alteration, validateOnl
 			out[i] = rejection(kerr.InvalidRequest, "Each resource must appear at most once.")
 		case denied.err != nil:
 			out[i] = denied
-		case a.kind != kmsg.ConfigResourceTypeTopic && a.kind != kmsg.ConfigResourceTypeBroker:
-			out[i] = rejection(kerr.InvalidRequest, "Only topic and broker configurations can be changed.")
+		case a.kind == kmsg.ConfigResourceTypeClientMetrics || !slices.Contains(configResourceTypes, a.kind):
+			out[i] = rejection(kerr.InvalidRequest, otherResources)
 		case a.malformed() != "":
 			out[i] = rejection(kerr.InvalidRequest, "%s", a.malformed())
-		case unconfirmed != nil:
-			out[i] = fromError(unconfirmed)
+		case a.kind == kmsg.ConfigResourceTypeBrokerLogger:
+			out[i] = h.alterLogger(validateOnly, a)
+		case confirm() != nil:
+			out[i] = fromError(confirm())
+		case a.kind == kmsg.ConfigResourceTypeGroupConfig:
+			out[i] = h.alterGroupConfig(ctx, validateOnly, a)
 		case a.kind == kmsg.ConfigResourceTypeBroker:
 			out[i] = h.alterBrokerConfig(ctx, validateOnly, a)
 		default:

@@ -39,7 +39,9 @@ func (h *Handler) createPartitions(r *conn.Request, req kmsg.Request) kmsg.Respo
 		case !a.may(toAlter, aTopic, t.Topic):
 			res = rejection(kerr.TopicAuthorizationFailed, topicDenied)
 		default:
-			res = h.growTopic(ctx, t.Topic, t.Count, manual, q.ValidateOnly)
+			res = h.mutate(r, t.Topic, createPartitionsThrottledFrom, q.ValidateOnly, func() itemResult {
+				return h.growTopic(ctx, t.Topic, t.Count, manual, q.ValidateOnly)
+			})
 		}
 		out.ErrorCode, out.ErrorMessage = h.report(res)
 		resp.Topics = append(resp.Topics, out)

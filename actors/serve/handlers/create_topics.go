@@ -36,13 +36,13 @@ func (h *Handler) createTopics(r *conn.Request, req kmsg.Request) kmsg.Response 
 		case !anywhere && !a.may(toCreate, aTopic, t.Topic):
 			res = rejection(kerr.TopicAuthorizationFailed, "Authorization failed.")
 		default:
-			res = h.createRequested(ctx, t, q.ValidateOnly)
+			res = h.mutate(r, t.Topic, createTopicsThrottledFrom, q.ValidateOnly, func() itemResult { return h.createRequested(ctx, t, q.ValidateOnly) })
 		}
 		if out.ErrorCode, out.ErrorMessage = h.report(res); res.err != nil {
 			out.NumPartitions, out.ReplicationFactor = -1, -1
 		} else if out.TopicID = res.topic.ID; a.sees(toDescribeConfigs, aTopic, t.Topic) {
 			out.NumPartitions, out.ReplicationFactor = int32(len(res.topic.Partitions)), res.topic.Factor
-			out.Configs = createdConfigs(res.topic)
+			out.Configs = createdConfigs(h.opts.Metadata.Image().Defaults(), res.topic)
 		} else {
 			out.NumPartitions, out.ReplicationFactor = -1, -1
 			out.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
@@ -89,9 +89,9 @@ func manualAssignment(in []kmsg.CreateTopicsRequestTopicReplicaAssignment) ([][]
 	return out, itemResult{}
 }
 
-func createdConfigs(t *metafsm.Topic) []kmsg.CreateTopicsResponseTopicConfig {
+func createdConfigs(d *metafsm.Defaults, t *metafsm.Topic) []kmsg.CreateTopicsResponseTopicConfig {
 	var out []kmsg.CreateTopicsResponseTopicConfig
-	for _, row := range describeTopicConfig(t, nil) {
+	for _, row := range describeTopicConfig(d, t, nil) {
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.Value, c.Source = row.Name, row.Value, int8(row.Source)
 		out = append(out, c)

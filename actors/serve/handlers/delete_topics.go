@@ -46,7 +46,7 @@ func (h *Handler) deleteTopics(r *conn.Request, req kmsg.Request) kmsg.Response 
 		out.Topic, out.TopicID = d.Topic, d.TopicID
 		res := rejection(kerr.InvalidRequest, "Duplicate topic name or id.")
 		if named[d.key()] == 1 {
-			res = h.deleteTopic(ctx, &d, unconfirmed)
+			res = h.mutate(r, "", deleteTopicsThrottledFrom, false, func() itemResult { return h.deleteTopic(ctx, &d, unconfirmed) })
 		}
 		out.ErrorCode, out.ErrorMessage = h.report(res)
 		if res.topic != nil {

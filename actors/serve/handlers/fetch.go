@@ -11,6 +11,7 @@ import (
 	"chronik/actors/shards/commit"
 	"chronik/actors/shards/partition"
 	"chronik/cluster/metafsm"
+	"chronik/cluster/quota"
 	"chronik/cluster/topicconfig"
 	"chronik/protocol"
 	"chronik/protocol/batch"
@@ -35,6 +36,7 @@ type fetchCall struct {
 	release   func() // c.done, made once
 	listener  string // on which the request arrived
 	confirmed leadership
+	withheld  bool // the client's quota allows no records
 	turn      turn // held for wideFrom partitions or more, except while waiting
 
 	watches []*watchGroup
@@ -69,7 +71,7 @@ func newFetchCall() any {
 // v12 diverging epochs, v13 topic ids (KIP-516), v16 leaders' endpoints (KIP-951).
 func (h *Handler) fetch(r *conn.Request) error {
 	c := h.fetches.Get().(*fetchCall)
-	c.h, c.r, c.listener, c.confirmed = h, r, r.Conn.Listener(), leadership{}
+	c.h, c.r, c.listener, c.confirmed, c.withheld = h, r, r.Conn.Listener(), leadership{}, false
 	if len(r.Body) >= wideFrom*partitionBytes {
 		if err := c.turn.take(r.Conn.Context(), h.turns); err != nil {
 			h.fetches.Put(c)
@@ -80,6 +82,13 @@ func (h *Handler) fetch(r *conn.Request) error {
 		c.turn.end()
 		h.fetches.Put(c)
 		return &conn.ProtocolError{Err: err}
+	}
+	m := meterOf(r, quota.ConsumerByteRate)
+	if m != nil {
+		if err := c.throttle(m); err != nil {
+			c.done()
+			return err
+		}
 	}
 	s, kerror := h.openSession(r, c)
 	if kerror != nil {
@@ -94,7 +103,8 @@ func (h *Handler) fetch(r *conn.Request) error {
 			c.hold(0) // a panic is unwinding
 		}
 	}()
-	deadline := time.Now().Add(time.Duration(c.req.MaxWaitMs) * time.Millisecond)
+	began := time.Now()
+	deadline := began.Add(time.Duration(c.req.MaxWaitMs) * time.Millisecond)
 	for late := false; ; {
 		if len(c.wanted) >= wideFrom {
 			if err := c.turn.take(r.Conn.Context(), h.turns); err != nil {
@@ -112,14 +122,14 @@ func (h *Handler) fetch(r *conn.Request) error {
 		}
 		wide := c.shrink()
 		c.turn.end()
-		late = !c.wait(r.Conn.Context(), deadline)
-		if late && !wide {
+		if late = !c.wait(r.Conn.Context(), deadline); late && !wide {
 			break
 		}
 		c.releaseReads()
 	}
-	c.respond(s)
+	c.respond(s, began)
 	c.nameLeaders(c.listener)
+	c.charge(m)
 	sending = true
 	return c.send(r)
 }
@@ -168,6 +178,7 @@ func (c *fetchCall) growBuffers(n int) {
 
 func (c *fetchCall) encode(r *conn.Request) ([][]byte, error) {
 	defer c.turn.end()
+	c.resp.ThrottleMs = r.Conn.MutedMs()
 	return c.enc.Encode(r.Header.CorrelationID, r.Header.Version, &c.resp)
 }
 
@@ -239,7 +250,7 @@ func (c *fetchCall) readAll() (enough bool) {
 			Index: p.index, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, PreferredReadReplica: -1,
 			Aborted: out.Aborted[:0],
 		}
-		kerror := c.read(image, p, out, &c.reads[i], room, bytes == 0)
+		kerror := c.read(image, p, out, &c.reads[i], room, bytes == 0 && !c.withheld)
 		if kerror != nil {
 			out.ErrorCode = kerror.Code
 			enough = enough || kerror != kerr.OffsetNotAvailable // a follower will have it soon
@@ -400,6 +411,7 @@ func (c *fetchCall) leads(shardID uint64) bool {
 // wait blocks the connection until one of the wanted partitions changes. It returns false at the
 // deadline or when the connection closes.
 func (c *fetchCall) wait(ctx context.Context, deadline time.Time) bool {
+	defer beginWait(c.r).end()
 	left := time.Until(deadline)
 	if left <= 0 {
 		return false
@@ -506,7 +518,7 @@ func (g *watchGroup) current(i int) int64 {
 
 // respond builds the response: all partitions for a full fetch, the changed ones for an incremental
 // fetch.
-func (c *fetchCall) respond(s *session) {
+func (c *fetchCall) respond(s *session, began time.Time) {
 	c.resp = protocol.FetchResponse{SessionID: s.id, Topics: c.resp.Topics[:0]}
 	kept, failed := 0, false
 	for i, p := range c.wanted {
@@ -520,6 +532,7 @@ func (c *fetchCall) respond(s *session) {
 			p.handle.Traffic.BytesOut.Add(int64(read.Bytes))
 			p.handle.Traffic.RecordsOut.Add(read.Next - p.offset)
 		}
+		c.note(p, out, &c.reads[i], began)
 		if !s.include(p, out, &c.reads[i]) {
 			continue
 		}

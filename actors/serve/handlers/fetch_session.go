@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"chronik/actors/serve/conn"
+	"chronik/actors/serve/notes"
 	"chronik/actors/shards/partition"
 	"chronik/cluster/metafsm"
 	"chronik/protocol"
@@ -86,6 +87,8 @@ type connSessions struct{ list []*session }
 type local struct {
 	sessions connSessions
 	topics   topicPermissions
+	meter    *meter        // nil until the cluster has quotas
+	reader   *notes.Reader // nil before the first note
 }
 
 func localOf(c *conn.Conn) *local {

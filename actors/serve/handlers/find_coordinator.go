@@ -50,7 +50,11 @@ func (h *Handler) findCoordinator(r *conn.Request, req kmsg.Request) {
 func (a *permissions) mayFind(kind int8, key string) bool {
 	switch kind {
 	case groupCoordinator:
-		return a.may(toDescribe, aGroup, key)
+		allowed := a.may(toDescribe, aGroup, key)
+		if allowed && a.h != nil {
+			a.note(&a.h.activity.lookups, toDescribe, aGroup, key)
+		}
+		return allowed
 	case transactionCoordinator:
 		return a.may(toDescribe, aTransaction, key)
 	}
@@ -77,7 +81,7 @@ func coordinatorPartition(t *metafsm.Topic, key string) *metafsm.Partition {
 
 func (h *Handler) coordinators(r *conn.Request, q *kmsg.FindCoordinatorRequest, keys, hidden []string) *kmsg.FindCoordinatorResponse {
 	resp := q.ResponseKind().(*kmsg.FindCoordinatorResponse)
-	ctx, cancel := within(r, 0)
+	ctx, cancel := context.WithTimeout(r.Conn.Context(), requestTimeout) // not always on the connection's goroutine
 	defer cancel()
 	for _, key := range keys {
 		resp.Coordinators = append(resp.Coordinators, h.coordinatorOf(ctx, r, key, q.CoordinatorType))

@@ -7,11 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/rs/zerolog"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"chronik/actors/control/leaders"
 	"chronik/actors/runtime"
 	"chronik/actors/serve/audit"
@@ -21,7 +16,15 @@ import (
 	"chronik/cluster/authz"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/placement"
+	"chronik/cluster/topicconfig"
 	"chronik/protocol"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	metering "chronik/actors/serve/quota"
 )
 
 // Metadata is how handlers read and change the cluster's metadata.
@@ -67,6 +70,8 @@ type Config struct {
 	DataDir string
 	// BrokerConfigs are the broker's settings for DescribeConfigs, by name.
 	BrokerConfigs map[string]string
+	// Consumer has the bounds of group configurations.
+	Consumer topicconfig.Consumer
 	// BackupSecrets returns the secrets that decrypt credentials in backups. The first one
 	// encrypts. It may be nil.
 	BackupSecrets func() []metafsm.Secret
@@ -95,9 +100,13 @@ type Options struct {
 	// Authorizer returns the authorizer of the current access policy. If it is nil or returns nil,
 	// ACLs are not enforced.
 	Authorizer func() *authz.Authorizer
+	// Quotas enforces client quotas. It may be nil.
+	Quotas *metering.Manager
 	// DiskUsage returns the total and usable bytes of the data directory's disk; ok is false if
 	// they are unknown.
 	DiskUsage func() (total, usable int64, ok bool)
+	// LogLevel is the level of the root logger. It may be nil.
+	LogLevel LogLevel
 	// Now is the clock.
 	Now        func() time.Time
 	Audit      *audit.Log // may be nil
@@ -118,6 +127,7 @@ type Handler struct {
 	metrics  *metrics
 	sessions sessionIDs
 	missed   *commit.Missed
+	activity activity
 
 	// denials logs only a few ACL denials per minute, because clients retry them.
 	denials zerolog.Logger
@@ -179,6 +189,14 @@ func (h *Handler) Serve(r *conn.Request) error {
 		}
 		return r.UnsupportedVersion(api.Min, api.Max)
 	}
+	if index := h.opts.Quotas.Index(); index != nil && !Unmuted(api.Key) {
+		return h.serveMetered(r, api.API, index)
+	}
+	return h.serve(r, api.API)
+}
+
+// serve decodes and serves a request of a supported version.
+func (h *Handler) serve(r *conn.Request, api *API) error {
 	if api.raw != nil {
 		return api.raw(h, r)
 	}
@@ -186,7 +204,7 @@ func (h *Handler) Serve(r *conn.Request) error {
 	if err != nil {
 		return &conn.ProtocolError{Err: err}
 	}
-	h.dispatch(r, api.API, req)
+	h.dispatch(r, api, req)
 	return nil
 }
 
@@ -221,6 +239,7 @@ func (h *Handler) respond(r *conn.Request, resp kmsg.Response) {
 	h.opts.Audit.Answered(r, &h.apis[r.Header.Key].audit, resp)
 	h.answered(r, anyErrorCode(resp, isClusterFault))
 	resp.SetVersion(r.Header.Version)
+	setThrottle(r, resp)
 	r.Respond(protocol.AppendResponseFrame(r.Scratch(), r.Header.CorrelationID, resp))
 }
 
@@ -247,5 +266,9 @@ func within(r *conn.Request, timeoutMs int32) (context.Context, context.CancelFu
 		d = requestTimeout
 	}
 	d = min(d, longestTimeout)
-	return context.WithTimeout(r.Conn.Context(), d)
+	ctx, cancel := context.WithTimeout(r.Conn.Context(), d)
+	if w := beginWait(r); w.m != nil {
+		return ctx, func() { cancel(); w.end() }
+	}
+	return ctx, cancel
 }

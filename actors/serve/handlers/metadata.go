@@ -50,7 +50,7 @@ func mayCreate(q *kmsg.MetadataRequest) bool { return q.Version < 4 || q.AllowAu
 // An unknown id cannot be authorized, so it is removed too: a later image might have it.
 func (h *Handler) authorizeMetadata(a *permissions, q *kmsg.MetadataRequest) (hidden []kmsg.MetadataResponseTopic, missing []string) {
 	image := h.opts.Metadata.Image()
-	creates := h.opts.Config.AutoCreateTopics && mayCreate(q)
+	creates := image.Defaults().AutoCreateTopics.Or(h.opts.Config.AutoCreateTopics) && mayCreate(q)
 	q.Topics, _ = splitIf(q.Topics, func(t *kmsg.MetadataRequestTopic) bool {
 		name := orElse(t.Topic, "")
 		byID := t.TopicID != (metafsm.TopicID{})
@@ -159,7 +159,7 @@ func (h *Handler) autoCreate(r *conn.Request, names []string) {
 			continue
 		}
 		spec := topicSpec{name: name, partitions: -1, factor: -1}
-		res := h.createTopic(ctx, &spec, false)
+		res := h.mutate(r, name, 0, false, func() itemResult { return h.createTopic(ctx, &spec, false) })
 		h.opts.Audit.AutoCreated(r, name, res.err)
 		if res.err == nil {
 			r.Conn.Logger().Info().Str("topic", name).Msg("topic auto-created")

@@ -12,6 +12,7 @@ import (
 	"chronik/actors/shards/commit"
 	"chronik/actors/shards/partition"
 	"chronik/cluster/metafsm"
+	"chronik/cluster/quota"
 	"chronik/cluster/topicconfig"
 	"chronik/protocol"
 	"chronik/protocol/batch"
@@ -46,6 +47,8 @@ type produceCall struct {
 	openBy    time.Time // see awaitOpening; zero until that waits
 	// transactional is set if any batch is part of a transaction.
 	transactional bool
+	// overQuota is set if the client's quota rejects the request.
+	overQuota bool
 }
 
 // producePart is one partition's batch. It completes itself: an operation's
@@ -70,9 +73,15 @@ type producePart struct {
 // topic ids (KIP-516).
 func (h *Handler) produce(r *conn.Request) error {
 	c := &stateOf(r).produce
-	c.h, c.r, c.openBy, c.transactional = h, r, time.Time{}, false
+	c.h, c.r, c.openBy, c.transactional, c.overQuota = h, r, time.Time{}, false, false
 	if err := protocol.DecodeProduceRequest(&c.req, r.Header.Version, r.Body); err != nil {
 		return &conn.ProtocolError{Err: err}
+	}
+	if m := meterOf(r, quota.ProducerByteRate); m != nil {
+		if err := c.throttle(m); err != nil {
+			c.forget()
+			return err
+		}
 	}
 	c.prepare()
 	now := h.opts.Now()
@@ -90,6 +99,8 @@ func (h *Handler) produce(r *conn.Request) error {
 				p.refuse(h, kerr.TransactionalIDAuthorizationFailed, "")
 			case !allowed:
 				p.refuse(h, kerr.TopicAuthorizationFailed, "")
+			case c.overQuota:
+				c.rejectOverQuota(p, t, &rt.Partitions[j])
 			default:
 				c.check(p, t, &rt.Partitions[j], now)
 			}
@@ -97,7 +108,9 @@ func (h *Handler) produce(r *conn.Request) error {
 		}
 	}
 	if c.transactional {
+		w := beginWait(r)
 		c.verify(image)
+		w.end()
 	}
 	// The request itself counts as one part, so that it cannot complete before all batches are
 	// sent.
@@ -345,7 +358,8 @@ func (c *produceCall) answer() {
 	for i := range c.responses {
 		failed = failed || isClusterFault(c.responses[i].ErrorCode)
 	}
-	c.h.answered(c.r, failed)
+	c.h.answered(c.r, failed && !c.overQuota)
+	c.resp.ThrottleMs = c.r.Conn.MutedMs()
 	dst, start := protocol.BeginFrame(c.r.Scratch())
 	dst = protocol.AppendResponseHeader(dst, protocol.Produce, c.r.Header.Version, c.r.Header.CorrelationID)
 	dst = protocol.AppendProduceResponse(dst, c.r.Header.Version, &c.resp)

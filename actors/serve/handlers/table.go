@@ -1,13 +1,14 @@
 package handlers
 
 import (
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"chronik/cluster/groupfsm"
+	"chronik/cluster/metafsm"
 	"chronik/cluster/shardfsm"
 	"chronik/cluster/txnfsm"
 	"chronik/protocol"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Table returns the supported APIs, ordered by key.
@@ -29,8 +30,8 @@ func init() { //nolint:gochecknoinits // the table refers to handlers that refer
 const (
 	securityDisabled = "Returns SECURITY_DISABLED unless ACLs are enforced; see [Authorization](#authorization)."
 	assignedOrder    = "Manually assigned replicas are reported in the order of their shard, which may differ from the request."
-	otherConfigs     = "Resources other than topics and brokers; cluster-wide broker defaults."
-	fixedConfigs     = "Internal topics cannot be reconfigured. For brokers, see [Broker configuration](#broker-configuration)."
+	otherConfigs     = "Client metrics."
+	fixedConfigs     = "Internal topics cannot be reconfigured. See [Broker configuration](#broker-configuration) and [Group configuration](#group-configuration)."
 )
 
 func apis() []API { //nolint:funlen // it is a table
@@ -170,12 +171,12 @@ func apis() []API { //nolint:funlen // it is a table
 			Note: securityDisabled,
 		},
 		{
-			Key: protocol.DescribeConfigs, Min: 1, Max: 4, Needs: []Permission{{toDescribeConfigs, aTopic}, {toDescribeConfigs, theCluster}},
-			weight: weightDefault, audit: auditDenials, onTimeout: neverWaits, sync: (*Handler).describeConfigs,
-			Unsupported: "Resources other than topics and brokers.",
+			Key: protocol.DescribeConfigs, Min: 1, Max: 4, Needs: []Permission{{toDescribeConfigs, aTopic}, {toDescribeConfigs, aGroup}, {toDescribeConfigs, theCluster}},
+			weight: weightDefault, audit: auditDenials, onTimeout: localState, sync: (*Handler).describeConfigs,
+			Unsupported: otherConfigs, Note: "Includes every completed change. If no quorum confirms that within 3 s, the node reports the values that it has.",
 		},
 		{
-			Key: protocol.AlterConfigs, Min: 0, Max: 2, Needs: []Permission{{toAlterConfigs, aTopic}, {toAlterConfigs, theCluster}},
+			Key: protocol.AlterConfigs, Min: 0, Max: 2, Needs: []Permission{{toAlterConfigs, aTopic}, {toAlterConfigs, aGroup}, {toAlterConfigs, theCluster}},
 			weight: weightDefault, audit: auditAll(auditAlterConfigs), onTimeout: handlerReports, sync: (*Handler).alterConfigs,
 			Unsupported: otherConfigs, Note: fixedConfigs,
 		},
@@ -204,7 +205,7 @@ func apis() []API { //nolint:funlen // it is a table
 			Unsupported: "Unclean elections: a leader needs a quorum.", Note: "The partitions of a shard share one leader, so an election moves all of them.",
 		},
 		{
-			Key: protocol.IncrementalAlterConfigs, Min: 0, Max: 1, Needs: []Permission{{toAlterConfigs, aTopic}, {toAlterConfigs, theCluster}},
+			Key: protocol.IncrementalAlterConfigs, Min: 0, Max: 1, Needs: []Permission{{toAlterConfigs, aTopic}, {toAlterConfigs, aGroup}, {toAlterConfigs, theCluster}},
 			weight: weightDefault, audit: auditAll(auditIncrementalAlterConfigs), onTimeout: handlerReports, sync: (*Handler).incrementalAlterConfigs,
 			Unsupported: otherConfigs, Note: fixedConfigs,
 		},
@@ -224,8 +225,12 @@ func apis() []API { //nolint:funlen // it is a table
 		},
 		{
 			Key: protocol.DescribeClientQuotas, Min: 0, Max: 1, Needs: []Permission{{toDescribeConfigs, theCluster}}, Whole: true,
-			weight: weightDefault, audit: auditDenials, onTimeout: neverWaits, fail: failTopLevel, sync: (*Handler).describeClientQuotas,
-			Unsupported: "Quotas: the response is always empty.",
+			weight: weightDefault, audit: auditDenials, onTimeout: handlerReports, fail: failTopLevel, sync: (*Handler).describeClientQuotas,
+		},
+		{
+			Key: protocol.AlterClientQuotas, Min: 0, Max: 1, Level: metafsm.QuotaLevel, levelPerItem: true, Needs: []Permission{{toAlterConfigs, theCluster}}, Whole: true,
+			weight: weightQuotas, audit: auditAll(auditAlterClientQuotas), onTimeout: handlerReports, fail: failWith(failAlterClientQuotas), sync: (*Handler).alterClientQuotas,
+			Unsupported: "Host names as ip entities.",
 		},
 		{
 			Key: protocol.DescribeUserScramCredentials, Min: 0, Max: 0, Needs: []Permission{{toDescribe, theCluster}}, Whole: true,
@@ -240,6 +245,11 @@ func apis() []API { //nolint:funlen // it is a table
 			Key: protocol.DescribeQuorum, Min: 0, Max: 2, Needs: []Permission{{toDescribe, theCluster}}, Whole: true,
 			weight: weightDefault, audit: auditDenials, onTimeout: unknownValues, fail: failTopLevel, sync: (*Handler).describeQuorum,
 			Note: "Any broker responds. Offsets are Raft indexes of the metadata shard, or -1 if its leader does not respond within 1 s.",
+		},
+		{
+			Key: protocol.UpdateFeatures, Min: 0, Max: 2, Needs: []Permission{{toAlter, theCluster}}, Whole: true,
+			weight: weightDefault, audit: auditAll(auditUpdateFeatures), onTimeout: handlerReports, fail: failTopLevel, sync: (*Handler).updateFeatures,
+			Unsupported: "Downgrades; metadata.version.", Note: "Raises the feature level, from which transaction.version and group.version follow.",
 		},
 		{
 			Key: protocol.DescribeCluster, Min: 0, Max: 2, Public: true,
@@ -263,6 +273,11 @@ func apis() []API { //nolint:funlen // it is a table
 			Key: protocol.ListTransactions, Min: 0, Max: 2, Level: shardfsm.TxnLevel, levelError: kerr.ClusterAuthorizationFailed, Needs: []Permission{{toDescribe, aTransaction}},
 			weight: weightDefault, audit: auditDenials, onTimeout: failResponse, fail: txnfsm.ErrorResponse,
 			authorize: authorizeWith((*Handler).authorizeListTransactions), forward: (*coordinated).toTransactions,
+		},
+		{
+			Key: protocol.ListConfigResources, Min: 0, Max: 1, Needs: []Permission{{toDescribeConfigs, theCluster}}, Whole: true,
+			weight: weightDefault, audit: auditDenials, onTimeout: localState, fail: failTopLevel, sync: (*Handler).listConfigResources,
+			Note: "Lists the groups that have a configuration. There are no client metrics subscriptions.",
 		},
 		{
 			Key: protocol.DescribeTopicPartitions, Min: 0, Max: 0, Needs: []Permission{{toDescribe, aTopic}},

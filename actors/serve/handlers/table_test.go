@@ -94,6 +94,8 @@ func TestTimeoutIsNeverASuccess(t *testing.T) {
 				require.Equal(t, api.onTimeout != neverWaits, waited, "%s: correct onTimeout, or make waitingRequest reach the wait: %+v", at, resp)
 				switch api.onTimeout {
 				case neverWaits:
+				case localState:
+					require.Equal(t, audit.OnlyDenials, api.audit.Coverage, "only a read may respond from local state")
 				case unknownValues:
 					quorum, ok := resp.(*kmsg.DescribeQuorumResponse)
 					require.True(t, ok, "only DescribeQuorum may respond without an error")
@@ -158,6 +160,12 @@ func waitingRequest(t *testing.T, key protocol.APIKey, version int16) kmsg.Reque
 		q.Deletions, q.Upsertions = nil, []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{
 			Name: "u", Mechanism: int8(scram.SHA256), Iterations: scram.MinIterations, Salt: []byte("salt"), SaltedPassword: make([]byte, scram.SHA256.Size()),
 		}}
+	case *kmsg.ListConfigResourcesRequest:
+		q.ResourceTypes = nil
+	case *kmsg.DescribeClientQuotasRequest:
+		q.Components = nil
+	case *kmsg.AlterClientQuotasRequest:
+		q.Entries[0].Entity[0].Type, q.Entries[0].Ops = "user", []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: 1}}
 	case *kmsg.DescribeQuorumRequest:
 		q.Topics[0].Topic = quorumTopic
 	}

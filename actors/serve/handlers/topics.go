@@ -37,7 +37,7 @@ func (h *Handler) isInternal(name string) bool {
 type topicSpec struct {
 	name       string
 	partitions int32     // -1: the broker's default
-	factor     int16     // -1: follow the number of nodes
+	factor     int16     // -1: the cluster's default, which normally follows the number of nodes
 	assignment [][]int32 // by partition, broker ids; nil unless given
 	configs    map[string]*string
 	internal   bool
@@ -143,12 +143,15 @@ func (h *Handler) planTopic(image *metafsm.Image, spec *topicSpec, id metafsm.To
 	if spec.assignment != nil && (spec.partitions != -1 || spec.factor != -1) {
 		return fail(kerr.InvalidRequest, "Both numPartitions or replicationFactor and replicasAssignments were set. Both cannot be used at the same time.")
 	}
-	count := spec.partitions
+	count, factor := spec.partitions, spec.factor
 	if count == -1 {
-		count = h.opts.Config.DefaultPartitions
+		count = image.Defaults().Partitions.Or(h.opts.Config.DefaultPartitions)
+	}
+	if factor == -1 && !spec.internal && spec.assignment == nil {
+		factor = image.Defaults().Factor.Or(-1)
 	}
 	plan, err := placement.NewPlanner(image, h.opts.Config.Placement).Topic(placement.Request{
-		Partitions: int(count), Factor: spec.factor, Internal: spec.internal, Manual: spec.assignment,
+		Partitions: int(count), Factor: factor, Internal: spec.internal, Manual: spec.assignment,
 	})
 	if err != nil {
 		return nil, nil, placementError(err)

@@ -29,6 +29,8 @@ type Access struct {
 	Allowed func(user string, r *http.Request, alter bool) bool
 	// Hidden returns the names that an authorized user must not see. It may be nil.
 	Hidden func(user string, r *http.Request) Hidden
+	// Permissions returns the permissions of an authorized user. If it is nil, the user has no others.
+	Permissions func(user string, r *http.Request) Permissions
 	// CertificateRejected receives each TLS handshake that fails for its client certificate. It
 	// may be nil.
 	CertificateRejected func(from net.Addr, err error)

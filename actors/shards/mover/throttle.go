@@ -2,7 +2,6 @@ package mover
 
 import (
 	"math"
-	"strconv"
 	"time"
 
 	"chronik/cluster/metafsm"
@@ -42,23 +41,20 @@ func throttleOf(image *metafsm.Image, m *metafsm.Move) int64 {
 	t := image.TopicByID(m.Topic)
 	rate := int64(unthrottled)
 	for _, side := range []struct {
-		shard         uint64
-		listed, limit string
+		shard  uint64
+		listed string
+		limit  func(*topicconfig.Dynamic) topicconfig.Optional[int64]
 	}{
-		{m.From, topicconfig.LeaderThrottled, topicconfig.LeaderRate},
-		{m.To, topicconfig.FollowerThrottled, topicconfig.FollowerRate},
+		{m.From, topicconfig.LeaderThrottled, func(d *topicconfig.Dynamic) topicconfig.Optional[int64] { return d.LeaderRate }},
+		{m.To, topicconfig.FollowerThrottled, func(d *topicconfig.Dynamic) topicconfig.Optional[int64] { return d.FollowerRate }},
 	} {
 		list, _ := t.Override(side.listed)
 		if list == "" {
 			continue
 		}
 		for _, r := range image.Shard(side.shard).Replicas {
-			limit, set := image.Broker(r.NodeID).Override(side.limit)
-			if !set || !topicconfig.Throttles(list, m.Index, r.NodeID) {
-				continue
-			}
-			if n, err := strconv.ParseInt(limit, 10, 64); err == nil {
-				rate = min(rate, n)
+			if topicconfig.Throttles(list, m.Index, r.NodeID) {
+				rate = min(rate, side.limit(new(image.BrokerSettings(r.NodeID))).Or(unthrottled))
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"chronik/actors/shards/partition"
 	"chronik/cluster/entry"
 	"chronik/cluster/metafsm"
+	"chronik/cluster/topicconfig"
 )
 
 // Options configure an [Actor].
@@ -33,6 +34,9 @@ type Options struct {
 	// ForgetAborted is the number of a partition's aborted transactions whose records compaction
 	// must have removed before an entry is proposed to drop their state; 0 means 1,024.
 	ForgetAborted int
+	// Dynamic returns the node's dynamic settings, which take precedence; nil means none. Send
+	// [Reconfigured] when they change.
+	Dynamic func() topicconfig.Dynamic
 	// Settled reports whether the wall clock is reliable enough for time-based deletion; nil means
 	// always.
 	Settled func() bool
@@ -58,7 +62,7 @@ type (
 // segment's age may read its index.
 type Actor struct {
 	opts   Options
-	timer  *runtime.Timer
+	passes schedule
 	expiry *runtime.Timer
 	// settled records whether the wall clock was reliable at the last producer check.
 	settled bool
@@ -78,15 +82,19 @@ func New(opts Options) *Actor {
 	if opts.Settled == nil {
 		opts.Settled = func() bool { return true }
 	}
+	if opts.Dynamic == nil {
+		opts.Dynamic = noSettings
+	}
 	a := &Actor{opts: opts}
+	a.passes.interval = func() time.Duration { return opts.Dynamic().RetentionCheck.Or(opts.Interval) }
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	return a
 }
 
 // Started implements runtime.Starter.
 func (a *Actor) Started(ctx *runtime.Context) {
-	a.timer = ctx.NewTimer(tick{})
-	a.timer.Reset(a.opts.Interval)
+	a.passes.timer = ctx.NewTimer(tick{})
+	a.passes.wait(unlimited)
 	a.expiry = ctx.NewTimer(producerTick{})
 	a.settled = a.opts.Settled()
 	if a.opts.IdleLimit != nil {
@@ -105,16 +113,19 @@ func (a *Actor) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case tick:
 		if !a.opts.Settled() {
-			a.timer.Reset(clockPollInterval)
+			a.passes.timer.Reset(clockPollInterval)
 			return
 		}
+		a.passes.begin()
 		now, self := ctx.Now().UnixMilli(), ctx.Self()
 		a.opts.Go(func() {
 			a.pass(now)
 			self.Send(finished{})
 		})
 	case finished:
-		a.timer.Reset(a.opts.Interval)
+		a.passes.wait(unlimited)
+	case Reconfigured:
+		a.passes.reconfigured()
 	case producerTick:
 		// A producer that wrote while the clock was unreliable appears to have been idle since
 		// before then, but may still retry a batch.
@@ -176,7 +187,7 @@ func (a *Actor) enforce(t *metafsm.Topic, p *metafsm.Partition, nowMs int64) {
 // expire proposes the expiry of idle producers to each shard that this node leads (R5). A shard
 // without idle producers gets no entry.
 func (a *Actor) expire(now time.Time) {
-	before := now.Add(-a.opts.ProducerExpiration).UnixMilli()
+	before := now.Add(-a.opts.Dynamic().ProducerExpiration.Or(a.opts.ProducerExpiration)).UnixMilli()
 	latest := max(before, now.Add(-minProducerIdle).UnixMilli())
 	asked := make(map[uint64]bool)
 	for t := range a.opts.Image().Topics() {

@@ -12,6 +12,7 @@ import (
 	"chronik/actors/runtime"
 	"chronik/actors/shards/partition"
 	"chronik/cluster/metafsm"
+	"chronik/cluster/topicconfig"
 	"chronik/wal/partlog"
 )
 
@@ -31,6 +32,9 @@ type CleanerOptions struct {
 	// Fatal stops the node after a failed fsync (R12).
 	Fatal  func(error)
 	Logger zerolog.Logger
+	// Dynamic returns the node's dynamic settings, which take precedence; nil means none. Send
+	// [Reconfigured] when they change.
+	Dynamic func() topicconfig.Dynamic
 	// Settled reports whether the wall clock is reliable enough for time-based deletion; nil means
 	// always.
 	Settled func() bool
@@ -43,9 +47,9 @@ type CleanerOptions struct {
 // that keep otherwise unused write-ahead log files alive. The work is I/O-heavy, so it handles one
 // partition at a time on its own goroutine.
 type Cleaner struct {
-	opts  CleanerOptions
-	timer *runtime.Timer
-	asked bool // the last pass requested checkpoints; the next must not, or the requests would never stop
+	opts   CleanerOptions
+	passes schedule
+	asked  bool // the last pass requested checkpoints; the next must not, or the requests would never stop
 	// tracked is by partition id. Only the running pass uses it.
 	tracked map[uint64]tracking
 	ctx     context.Context //nolint:containedctx // cancels the running pass
@@ -71,15 +75,19 @@ func NewCleaner(opts CleanerOptions) *Cleaner {
 	if opts.Stalls == nil {
 		opts.Stalls = new(Stalls)
 	}
+	if opts.Dynamic == nil {
+		opts.Dynamic = noSettings
+	}
 	c := &Cleaner{opts: opts}
+	c.passes.interval = func() time.Duration { return opts.Dynamic().CleanerBackoff.Or(opts.Interval) }
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
 
 // Started implements runtime.Starter.
 func (c *Cleaner) Started(ctx *runtime.Context) {
-	c.timer = ctx.NewTimer(tick{})
-	c.timer.Reset(c.opts.Interval)
+	c.passes.timer = ctx.NewTimer(tick{})
+	c.passes.wait(unlimited)
 }
 
 // Stopping implements runtime.Stopper.
@@ -93,20 +101,23 @@ func (c *Cleaner) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case tick:
 		if !c.opts.Settled() {
-			c.timer.Reset(clockPollInterval)
+			c.passes.timer.Reset(clockPollInterval)
 			return
 		}
+		c.passes.begin()
 		now, self, mayAsk := ctx.Now().UnixMilli(), ctx.Self(), !c.asked && c.opts.Checkpoint != nil
 		c.opts.Go(func() {
 			c.pass(now)
 			self.Send(passed{asked: mayAsk && c.askForCheckpoints()})
 		})
 	case passed:
-		pause := c.opts.Interval
+		limit := unlimited
 		if c.asked = m.asked; c.asked {
-			pause = min(pause, afterCheckpoints)
+			limit = afterCheckpoints
 		}
-		c.timer.Reset(pause)
+		c.passes.wait(limit)
+	case Reconfigured:
+		c.passes.reconfigured()
 	default:
 		ctx.Logger().Error().Type("message", m).Msg("bug: unknown message")
 	}

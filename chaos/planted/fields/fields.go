@@ -64,6 +64,8 @@ func (f *filler) fill(v reflect.Value) {
 		v.SetInt(f.number)
 	case reflect.Uint, reflect.Uint16, reflect.Uint32, reflect.Uint64:
 		v.SetUint(uint64(f.number))
+	case reflect.Float64:
+		v.SetFloat(float64(f.number) + 0.5)
 	default:
 		f.t.Fatalf("%s has no values here", v.Type())
 	}
@@ -78,7 +80,7 @@ func (f *filler) fields(v reflect.Value) {
 		}
 		field := v.Field(i)
 		f.fill(reflect.NewAt(field.Type(), unsafe.Pointer(field.UnsafeAddr())).Elem()) // unexported ones, too
-		if field.Kind() != reflect.Bool && field.IsZero() {
+		if flags := field.Kind() == reflect.Bool || field.Kind() == reflect.Array && field.Type().Elem().Kind() == reflect.Bool; !flags && field.IsZero() {
 			f.t.Fatalf("%s has no value", name)
 		}
 	}

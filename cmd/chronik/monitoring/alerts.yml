@@ -248,6 +248,13 @@ groups:
         annotations:
           summary: "Compaction on {{ $labels.instance }} makes no progress"
           description: "The affected partitions keep growing, and deleted values stay on disk. 'chronik doctor check' names the partitions and the cause."
+      - alert: ChronikClientThrottled
+        expr: chronik_doctor_found{kind="throttled"} > 0
+        for: 15m
+        labels: {severity: yellow}
+        annotations:
+          summary: "A quota on {{ $labels.instance }} throttles a client most of the time"
+          description: "The client may be falling behind. 'chronik doctor check' names the client and the quota."
       - alert: ChronikCertificateExpires
         expr: chronik_doctor_found{kind="certificate"} > 0
         labels: {severity: yellow}

@@ -29,7 +29,7 @@ A histogram is exported as ~_bucket~, ~_sum~ and ~_count~ series.
 var subjects = []struct{ title, words, note string }{
 	{"Node and cluster", "build cluster doctor feature ready", "[Troubleshooting](../operations/troubleshooting.md#doctor-findings) explains each ~kind~ of finding."},
 	{"Kafka requests", "kafka", ""},
-	{"Client connections", "conn", "The certificate metric exists only if a Kafka listener uses TLS."},
+	{"Client connections and quotas", "conn quota", "The certificate metric exists only if a Kafka listener uses TLS."},
 	{"Topics and consumer lag", "group metrics topic", "Sum these over all nodes."},
 	{"Group and transaction coordinators", "coordinator txn", ""},
 	{"Replication", "commit raft", "Each shard has a commit queue, which combines operations such as appends into Raft entries. ~peer~ is a node's internal name: ~name~ in ~chronik cluster status --json~."},

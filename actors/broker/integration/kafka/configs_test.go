@@ -132,7 +132,7 @@ func TestConfigureBroker(t *testing.T) {
 	require.Equal(t, dir, now["log.dirs"].MaybeValue())
 	require.Equal(t, kmsg.ConfigSourceDefaultConfig, now["group.initial.rebalance.delay.ms"].Source, "that is how groups are served")
 	without := []string{
-		"broker.rack", "leader.replication.throttled.replicas", "authorizer.class.name", "super.users",
+		"broker.rack", "log.retention.minutes", "leader.replication.throttled.replicas", "authorizer.class.name", "super.users",
 		"sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.expected.issuer", "sasl.oauthbearer.expected.audience",
 	}
 	for key, c := range now {

@@ -110,6 +110,12 @@ func TestAuditSaysWhatWasChanged(t *testing.T) {
 	_, err = admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: "bob", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "secret"}})
 	require.NoError(t, err)
 	require.Equal(t, `admin ["set bob for SCRAM-SHA-512"] OK false`, told("AlterUserScramCredentials"))
+	_, err = admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("bob")}, {Type: "client-id"}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1e7}, {Key: "request_percentage", Remove: true}},
+	}})
+	require.NoError(t, err)
+	require.Equal(t, []string{"user=bob,client-id=<default>: set producer_byte_rate=10000000", "user=bob,client-id=<default>: delete request_percentage"}, a.next("AlterClientQuotas").What)
 	a.alter(true, authz.ACL{
 		Type: kmsg.ACLResourceTypeCluster, Pattern: kmsg.ACLResourcePatternTypeLiteral, Name: authz.ClusterName, Principal: "User:ANONYMOUS", Host: "*",
 		Operation: kmsg.ACLOperationAlter, Permission: kmsg.ACLPermissionTypeAllow,

@@ -288,6 +288,12 @@ func guardedAdmin() []guardedRequest {
 		configs(protocol.AlterConfigs, kmsg.ACLOperationAlterConfigs, brokerConfig, anyCluster, kerr.ClusterAuthorizationFailed),
 		configs(protocol.IncrementalAlterConfigs, kmsg.ACLOperationAlterConfigs, topicConfig, anyTopic, kerr.TopicAuthorizationFailed),
 		configs(protocol.IncrementalAlterConfigs, kmsg.ACLOperationAlterConfigs, brokerConfig, anyCluster, kerr.ClusterAuthorizationFailed),
+		configs(protocol.DescribeConfigs, kmsg.ACLOperationDescribeConfigs, kmsg.ConfigResourceTypeGroupConfig, anyGroup, kerr.GroupAuthorizationFailed),
+		configs(protocol.AlterConfigs, kmsg.ACLOperationAlterConfigs, kmsg.ConfigResourceTypeGroupConfig, anyGroup, kerr.GroupAuthorizationFailed),
+		configs(protocol.IncrementalAlterConfigs, kmsg.ACLOperationAlterConfigs, kmsg.ConfigResourceTypeGroupConfig, anyGroup, kerr.GroupAuthorizationFailed),
+		configs(protocol.IncrementalAlterConfigs, kmsg.ACLOperationAlterConfigs, kmsg.ConfigResourceTypeBrokerLogger, anyCluster, kerr.ClusterAuthorizationFailed),
+		cluster(protocol.ListConfigResources, kmsg.ACLOperationDescribeConfigs, func(string) kmsg.Request { return kmsg.NewPtrListConfigResourcesRequest() }),
+		cluster(protocol.UpdateFeatures, opAlter, func(string) kmsg.Request { return kmsg.NewPtrUpdateFeaturesRequest() }),
 		cluster(protocol.DescribeAcls, opDescribe, func(string) kmsg.Request { return anyACL() }),
 		cluster(protocol.CreateAcls, opAlter, func(string) kmsg.Request {
 			q := kmsg.NewPtrCreateACLsRequest()
@@ -300,6 +306,11 @@ func guardedAdmin() []guardedRequest {
 			return q
 		}),
 		cluster(protocol.DescribeClientQuotas, kmsg.ACLOperationDescribeConfigs, func(string) kmsg.Request { return kmsg.NewPtrDescribeClientQuotasRequest() }),
+		cluster(protocol.AlterClientQuotas, kmsg.ACLOperationAlterConfigs, func(name string) kmsg.Request {
+			q := kmsg.NewPtrAlterClientQuotasRequest()
+			q.Entries = []kmsg.AlterClientQuotasRequestEntry{{Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: &name}}}}
+			return q
+		}),
 		cluster(protocol.DescribeUserScramCredentials, opDescribe, func(string) kmsg.Request { return kmsg.NewPtrDescribeUserSCRAMCredentialsRequest() }),
 		cluster(protocol.AlterUserScramCredentials, opAlter, func(name string) kmsg.Request {
 			q := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"chronik/actors/health/why"
 	"chronik/protocol/adminapi"
 )
 
@@ -46,6 +47,9 @@ type Options struct {
 	PeerDiagnosis func(ctx context.Context, node int32) (*adminapi.Diagnosis, error)
 	// Overview returns the status, findings and load of the whole cluster.
 	Overview func(ctx context.Context) (*adminapi.Overview, error)
+	// Group returns what its coordinator knows about a consumer group. GroupFacts adds the facts of
+	// all other nodes.
+	Group, GroupFacts func(ctx context.Context, group string) (*why.Facts, error)
 	// Topics lists the topics.
 	Topics func(ctx context.Context) ([]adminapi.Topic, error)
 	// Compare compares the next range of a partition's replicas.

@@ -17,7 +17,7 @@ const get, post, del = http.MethodGet, http.MethodPost, http.MethodDelete
 // Routes returns all endpoints of the admin API.
 func Routes(opts Options) []httpapi.Route {
 	a := api{opts}
-	return slices.Concat(a.monitoringRoutes(), a.clusterRoutes(), a.securityRoutes(), a.chaosRoutes(), profileRoutes())
+	return slices.Concat(a.monitoringRoutes(), a.groupRoutes(), a.clusterRoutes(), a.securityRoutes(), a.chaosRoutes(), profileRoutes())
 }
 
 func (a api) monitoringRoutes() []httpapi.Route {
@@ -48,6 +48,19 @@ func (a api) monitoringRoutes() []httpapi.Route {
 	}, {
 		Method: get, Path: "/api/v1/overview", Permission: httpapi.Describe, Handler: httpapi.JSON(a.overview),
 		Summary: "Get the cluster's status, findings, topic traffic and consumer lag",
+	}}
+}
+
+func (a api) groupRoutes() []httpapi.Route {
+	group := []httpapi.Param{{Name: "group", Type: "string", Description: "Group id."}}
+	missing := map[int]string{409: "The group does not exist."}
+	return []httpapi.Route{{
+		Method: get, Path: "/api/v1/groups/{group}/why", Permission: httpapi.Describe, Handler: httpapi.JSON(a.why), Params: group, Errors: missing,
+		Summary:     "Explain why a consumer group makes no progress",
+		Description: "Record keys need READ on their topic. Principals and quotas need ALTER or DESCRIBE_CONFIGS on the cluster.",
+	}, {
+		Method: get, Path: "/api/v1/groups/{group}/history", Permission: httpapi.Describe, Handler: httpapi.JSON(a.groupHistory), Params: group, Errors: missing,
+		Summary: "List the recent changes that made a consumer group rebalance",
 	}}
 }
 

@@ -48,6 +48,7 @@ func TestEveryRouteChecksItsPermission(t *testing.T) {
 		"GET /{$}": true, "GET /metrics": true, "GET /api/v1/cluster": true, "GET /api/v1/cluster/can-stop": true,
 		"GET /api/v1/doctor": true, "GET /api/v1/overview": true, "GET /api/v1/topics": true, "GET /api/v1/compare": true,
 		"GET /api/v1/chaos": true, "GET /api/v1/policy": true, "GET /api/v1/rotation": true,
+		"GET /api/v1/groups/{group}/why": true, "GET /api/v1/groups/{group}/history": true,
 	}
 	const served = http.StatusTeapot
 	routes := Routes(Options{})

@@ -26,6 +26,7 @@ verified first; nothing is written if one is corrupt.
 A restore of all topics includes users and ACLs (see 'chronik acl'). Existing users
 keep their passwords, and ACLs are added to the existing ones. Missing users are
 created only in the original cluster, or in one that has the same bundle.
+Client quotas are restored for the entities that have none.
 
 The topics must not exist. They get new IDs and the cluster's default replication
 factor. Records keep their order, keys, headers and timestamps, but are numbered
@@ -37,8 +38,8 @@ Records keep their timestamps, so retention deletes old ones soon after a restor
 The command warns before it writes if retention.ms or retention.bytes will delete
 records. --keep-expired sets those limits to -1 in the affected topics.
 
---json prints an object with name, topics, partitions, groups, records, bytes, users
-and rules (the number of ACLs), and renumbered, the number of partitions whose
+--json prints an object with name, topics, partitions, groups, records, bytes, users,
+rules (the number of ACLs), quotas, and renumbered, the number of partitions whose
 offsets changed.`,
 		Example: `  chronik restore /backup/chronik
   chronik restore /backup/chronik --topic orders --prefix restored-   next to the existing topic
@@ -79,7 +80,7 @@ func (f *restoreFlags) run(cmd *cobra.Command, dir string) error {
 	if f.JSON {
 		return cli.PrintJSON(out, r)
 	}
-	s := engine.Summary{Topics: r.Topics, Groups: r.Groups, Records: r.Records, Bytes: r.Bytes, Users: r.Users, ACLs: r.ACLs}
+	s := engine.Summary{Topics: r.Topics, Groups: r.Groups, Records: r.Records, Bytes: r.Bytes, Users: r.Users, ACLs: r.ACLs, Quotas: r.Quotas}
 	if f.opts.DryRun {
 		_, err := fmt.Fprintf(out, "backup %s is intact and would restore %s\n", r.Name, s.Contents())
 		return err

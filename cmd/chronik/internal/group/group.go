@@ -3,11 +3,17 @@
 package group
 
 import (
+	"cmp"
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/cmd/chronik/internal/cli"
 )
@@ -19,13 +25,20 @@ func Command() *cobra.Command {
 		Example: `  chronik group list
   chronik group describe billing
   chronik group reset billing --topic orders --from-beginning`,
-	}, newList(), newDescribe(), newReset(), newDelete())
+	}, newList(), newDescribe(), newHistory(), newReset(), newDelete())
 }
+
+// The group types, named as the values of the consumer setting group.protocol.
+const (
+	typeClassic  = "classic"
+	typeConsumer = "consumer"
+)
 
 // Info is a group in JSON output.
 type Info struct {
 	Group        string `json:"group"`
 	State        string `json:"state"`
+	Type         string `json:"type"`
 	ProtocolType string `json:"protocol_type"`
 	Coordinator  int32  `json:"coordinator"`
 }
@@ -34,16 +47,23 @@ func newList() *cobra.Command {
 	var f cli.ClientFlags
 	cmd := &cobra.Command{
 		Use: "list", Short: "List consumer groups", Aliases: []string{"ls"},
-		Long: `List consumer groups by name.
+		Long: `List consumer groups by name. The type is classic or consumer, as in the consumer
+setting group.protocol.
 
---json prints an array of objects with group, state, protocol_type, coordinator
+--json prints an array of objects with group, state, type, protocol_type, coordinator
 (the id of the broker that coordinates the group).`,
 		Example: `  chronik group list
   chronik group list --json | jq -r '.[] | select(.state == "Empty") | .group'`,
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return f.WithAdmin(cmd, func(ctx context.Context, a *kadm.Client) error {
-				return listGroups(ctx, cmd, a, f.JSON)
+			return f.WithClient(cmd, func(ctx context.Context, c *kgo.Client) error {
+				infos, err := cli.RetryDial(ctx, func() ([]Info, error) { return listGroups(ctx, c) })
+				if err != nil {
+					return cli.KafkaError(err, "")
+				}
+				return cli.PrintList(cmd, f.JSON, infos, []string{"group", "state", "type", "protocol", "coordinator"}, func(g Info) table.Row {
+					return table.Row{g.Group, g.State, g.Type, cli.OrNone(g.ProtocolType), g.Coordinator}
+				})
 			})
 		},
 	}
@@ -51,18 +71,24 @@ func newList() *cobra.Command {
 	return cmd
 }
 
-func listGroups(ctx context.Context, cmd *cobra.Command, a *kadm.Client, asJSON bool) error {
-	groups, err := cli.RetryDial(ctx, func() (kadm.ListedGroups, error) { return a.ListGroups(ctx) })
-	if err != nil {
-		return cli.KafkaError(err, "")
-	}
+// listGroups sends its own request, because kadm omits the group type.
+func listGroups(ctx context.Context, c *kgo.Client) ([]Info, error) {
 	infos := []Info{}
-	for _, g := range groups.Sorted() {
-		infos = append(infos, Info{g.Group, g.State, g.ProtocolType, g.Coordinator})
+	for _, shard := range c.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
+		if shard.Err != nil {
+			return nil, shard.Err
+		}
+		resp := shard.Resp.(*kmsg.ListGroupsResponse)
+		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+			return nil, err
+		}
+		for _, g := range resp.Groups {
+			infos = append(infos, Info{g.Group, g.GroupState, cmp.Or(strings.ToLower(g.GroupType), typeClassic), g.ProtocolType, shard.Meta.NodeID})
+		}
 	}
-	return cli.PrintList(cmd, asJSON, infos, []string{"group", "state", "type", "coordinator"}, func(g Info) table.Row {
-		return table.Row{g.Group, g.State, g.ProtocolType, g.Coordinator}
-	})
+	slices.SortFunc(infos, func(a, b Info) int { return cmp.Compare(a.Group, b.Group) })
+	// Two nodes may list a group while its coordinator moves.
+	return slices.CompactFunc(infos, func(a, b Info) bool { return a.Group == b.Group }), nil
 }
 
 func newDelete() *cobra.Command {

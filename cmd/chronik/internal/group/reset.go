@@ -10,6 +10,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"chronik/cmd/chronik/internal/cli"
 	"chronik/cmd/chronik/internal/position"
@@ -76,8 +77,9 @@ func (f *resetFlags) run(cmd *cobra.Command, group string) error {
 	if err != nil {
 		return err
 	}
-	return f.WithAdmin(cmd, func(ctx context.Context, a *kadm.Client) error {
-		before, err := cli.OffsetsBefore(ctx, a, group)
+	return f.WithClient(cmd, func(ctx context.Context, c *kgo.Client) error {
+		a := kadm.NewClient(c)
+		before, err := cli.OffsetsBefore(ctx, c, group)
 		if err != nil {
 			return err
 		}

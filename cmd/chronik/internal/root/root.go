@@ -27,6 +27,7 @@ import (
 	"chronik/cmd/chronik/internal/group"
 	"chronik/cmd/chronik/internal/produce"
 	"chronik/cmd/chronik/internal/profile"
+	"chronik/cmd/chronik/internal/quota"
 	"chronik/cmd/chronik/internal/secure"
 	"chronik/cmd/chronik/internal/sim"
 	"chronik/cmd/chronik/internal/start"
@@ -34,6 +35,7 @@ import (
 	"chronik/cmd/chronik/internal/txn"
 	"chronik/cmd/chronik/internal/user"
 	"chronik/cmd/chronik/internal/version"
+	"chronik/cmd/chronik/internal/why"
 )
 
 // Command returns the root command.
@@ -75,6 +77,7 @@ Exit codes: 0 success, 1 failure, 2 usage error, 74 storage failure of the node.
 		newMan(),
 		produce.Command(),
 		profile.Command(),
+		quota.Command(),
 		secure.Command(),
 		sim.Command(),
 		start.Command(chaos.OwnProcess{}),
@@ -82,6 +85,7 @@ Exit codes: 0 success, 1 failure, 2 usage error, 74 storage failure of the node.
 		txn.Command(),
 		user.Command(),
 		version.Command(),
+		why.Command(),
 	)
 	if runtime.GOOS == "windows" {
 		clientsOnly(root)

@@ -17,9 +17,6 @@ import (
 // kafkaPrefix matches what container images and per-listener overrides put before a Kafka key.
 var kafkaPrefix = regexp.MustCompile(`^(kafka\.)?(cfg\.)?(listener\.name\.[^.]+\.(oauthbearer\.)?)?`)
 
-// kafkaUnits maps the Kafka keys that differ from a topic key's synonym only in their unit.
-var kafkaUnits = strings.NewReplacer("retention.hours", "retention.ms", "log.retention.minutes", "log.retention.ms", "roll.hours", "roll.ms")
-
 // withoutEquivalent explains the Kafka keys that match no setting, by pattern.
 var withoutEquivalent = []struct {
 	keys *regexp.Regexp
@@ -40,11 +37,14 @@ var withoutEquivalent = []struct {
 // or underscores. spell formats the name of a Chronik setting. The hint is "" for any other name.
 func kafkaHint(name string, spell func(string) string) string {
 	key := strings.NewReplacer("-", ".", "_", ".").Replace(strings.ToLower(name))
-	key = kafkaUnits.Replace(kafkaPrefix.ReplaceAllString(key, ""))
+	key = kafkaPrefix.ReplaceAllString(key, "")
 	for _, row := range new(settings).rows() {
 		if slices.Contains(strings.Fields(row.kafka), key) {
 			return "use " + spell(row.name)
 		}
+	}
+	if k, _ := topicconfig.LookupBroker(key); k.Scope != topicconfig.Static {
+		return "set " + key + " on the running cluster with 'chronik config set'"
 	}
 	for _, k := range topicconfig.Keys() {
 		if key != "" && (key == k.Name || key == k.Synonym) {
@@ -56,12 +56,8 @@ func kafkaHint(name string, spell func(string) string) string {
 			return w.hint
 		}
 	}
-	for _, k := range topicconfig.BrokerKeys() {
-		if key == k.Name && k.Dynamic {
-			return "set it on the running cluster with kafka-configs.sh --entity-type brokers"
-		} else if key == k.Name {
-			return "it cannot be configured in Chronik"
-		}
+	if _, known := topicconfig.LookupBroker(key); known {
+		return "it cannot be configured in Chronik"
 	}
 	return ""
 }

@@ -38,15 +38,15 @@ func TestKafkaNamesPointToTheSetting(t *testing.T) {
 func TestKafkaNamesWithoutASetting(t *testing.T) {
 	t.Parallel()
 	for key, hint := range map[string]string{
-		"log.retention.ms":                         "set retention.ms on each topic",
-		"log-retention-hours":                      "set retention.ms on each topic",
-		"message.max.bytes":                        "set max.message.bytes on each topic",
+		"retention.ms":                             "set retention.ms on each topic",
+		"log-retention-hours":                      "set log.retention.hours on the running cluster",
+		"message.max.bytes":                        "chronik config set",
 		"listener.name.edge.ssl.keystore.location": "kafka-tls-cert",
 		"ssl.keystore.password":                    "PEM",
 		"broker.id":                                "assigns node IDs",
 		"zookeeper.connect":                        "--join",
-		"default.replication.factor":               "up to three",
-		"transaction.max.timeout.ms":               "kafka-configs.sh",
+		"offsets.topic.replication.factor":         "up to three",
+		"transaction.max.timeout.ms":               "chronik config set",
 		"delete.topic.enable":                      "cannot be configured",
 	} {
 		require.ErrorContains(t, flagErrorOf(key), hint)

@@ -52,12 +52,12 @@ The defaults are fixed: the Kafka broker setting in the last column cannot be ch
 	}
 	table(`## Dynamic broker configurations
 
-Set these on a running cluster with `+"`kafka-configs.sh --entity-type brokers`"+` or any Kafka admin
-client. All other broker configurations that DescribeConfigs reports are read-only.`,
-		"Key", "Type", "Default", "Description")
+Set these on a running cluster with `+"`chronik config`, `kafka-configs.sh`"+` or any Kafka admin client; see
+[Dynamic configuration](../operations/configuration.md). All other broker configurations that DescribeConfigs reports are read-only.`,
+		"Key", "Type", "Default", "Set for", "Description")
 	for _, k := range topicconfig.BrokerKeys() {
-		if k.Dynamic {
-			line(code(k.Name), strings.ToLower(k.Type.String()), code(k.Default), prose(k.Doc))
+		if k.Scope != topicconfig.Static {
+			line(code(k.Name), strings.ToLower(k.Type.String()), code(k.Default), k.Scope.String(), prose(k.Doc))
 		}
 	}
 	golden.Check(t, "docs/reference/configuration.md", page.String())

@@ -17,6 +17,7 @@ import (
 
 	"chronik/actors/broker"
 	"chronik/actors/peers/invite"
+	"chronik/cluster/topicconfig"
 	"chronik/cmd/chronik/internal/cli"
 )
 
@@ -60,6 +61,10 @@ tail-bytes: 64MiB
 			Login:       broker.Login{OAuth: new(broker.OAuth).WithDefaults()},
 			FormTimeout: 5 * time.Minute, GroupRebalanceDelay: 3 * time.Second,
 			GroupMinSessionTimeout: 6 * time.Second, GroupMaxSessionTimeout: 30 * time.Minute, OffsetsRetention: 7 * 24 * time.Hour,
+			Consumer: topicconfig.Consumer{
+				SessionTimeout: 45 * time.Second, MinSessionTimeout: 6 * time.Second, MaxSessionTimeout: time.Minute, AssignmentInterval: time.Second,
+				HeartbeatInterval: 5 * time.Second, MinHeartbeatInterval: 500 * time.Millisecond, MaxHeartbeatInterval: 15 * time.Second, RegexRefresh: 10 * time.Minute,
+			},
 			DefaultPartitions: 5, OffsetsPartitions: 7, TailBytes: 64 << 20,
 			RetainLogBytes: 64 << 20, MoveBytesPerSecond: 64 << 20, SnapshotBytesPerSecond: 32 << 20, ScrubBytesPerSecond: 8 << 20,
 			ReplicaSelector: "rack-aware", ScrubInterval: 7 * 24 * time.Hour, CheckpointInterval: time.Minute, ShutdownTimeout: 3 * time.Second, ReplaceVoterAfter: 5 * time.Minute,
@@ -180,6 +185,7 @@ func TestSettingsReachTheNode(t *testing.T) {
 	// What no value of a flag's type can be, and what a flag needs beside it.
 	values := map[string]string{"bool": "true", "int": "3", "int32": "7", "duration": "7s", "size": "7MiB", "string": "127.0.0.1:7", "stringSlice": "127.0.0.1:7"}
 	special := map[string]string{
+		"group-consumer-max-session-timeout": "2m", "group-consumer-min-heartbeat-interval": "1s",
 		"auto-create-topics": "false", "memory": "300MiB", "replica-selector": "leader", "log-level": "error", "log-format": "console",
 		"listeners": "A://127.0.0.1:7", "advertised-listeners": "A://host:7",
 		"listener-protocols":   "A:SSL",

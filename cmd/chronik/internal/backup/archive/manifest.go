@@ -40,6 +40,8 @@ type Manifest struct {
 	// Users and ACLs are absent from a backup of selected topics.
 	Users []User `json:"users,omitempty"`
 	ACLs  []ACL  `json:"rules,omitempty"`
+	// Quotas are absent from it too.
+	Quotas []Quota `json:"quotas,omitempty"`
 }
 
 // User is a user's credential for one SCRAM mechanism. Numbers here and in [ACL] are those of the
@@ -60,6 +62,12 @@ type ACL struct {
 	Host       string `json:"host"`
 	Operation  int8   `json:"operation"`
 	Permission int8   `json:"permission"`
+}
+
+// Quota is an entity with its client quotas.
+type Quota struct {
+	Entity map[string]*string `json:"entity"` // names by type; null is the default
+	Quotas map[string]float64 `json:"quotas"`
 }
 
 // Topic is a topic at the time of the backup.

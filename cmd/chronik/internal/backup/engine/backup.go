@@ -100,6 +100,9 @@ func (c *copier) run(ctx context.Context) (err error) {
 		if err := c.copyAccess(ctx); err != nil {
 			return err
 		}
+		if err := c.copyQuotas(ctx); err != nil {
+			return err
+		}
 		if err := c.warnOfHiddenTopics(ctx); err != nil {
 			return err
 		}

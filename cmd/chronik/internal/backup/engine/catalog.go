@@ -25,10 +25,11 @@ type Summary struct {
 	Removed    int    `json:"removed"`
 	Users      int    `json:"users"`
 	ACLs       int    `json:"rules"`
+	Quotas     int    `json:"quotas"` // counts entities
 }
 
 func summaryOf(name string, c *archive.Manifest) Summary {
-	s := Summary{Name: name, Topics: len(c.Topics), Groups: len(c.Groups), Users: countUsers(c.Users), ACLs: len(c.ACLs)}
+	s := Summary{Name: name, Topics: len(c.Topics), Groups: len(c.Groups), Users: countUsers(c.Users), ACLs: len(c.ACLs), Quotas: len(c.Quotas)}
 	for _, t := range c.Topics {
 		s.Partitions += len(t.Partitions)
 		for _, p := range t.Partitions {
@@ -46,6 +47,9 @@ func (s *Summary) Contents() string {
 	all := fmt.Sprintf("%s, %s, %s, %s", cli.Count(s.Topics, "topic"), cli.Count(s.Records, "record"), cli.BytesText(s.Bytes), cli.Count(s.Groups, "group"))
 	if s.Users+s.ACLs > 0 {
 		all += fmt.Sprintf(", %s, %s", cli.Count(s.Users, "user"), cli.Count(s.ACLs, "ACL"))
+	}
+	if s.Quotas > 0 {
+		all += ", " + cli.Count(s.Quotas, "quota")
 	}
 	return all
 }

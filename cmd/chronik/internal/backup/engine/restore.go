@@ -49,6 +49,7 @@ type Restored struct {
 	Renumbered int    `json:"renumbered"`
 	Users      int    `json:"users"`
 	ACLs       int    `json:"rules"`
+	Quotas     int    `json:"quotas"`
 }
 
 // PlanRestore selects a backup in a directory, and the topics to restore from it.
@@ -87,6 +88,7 @@ func PlanRestore(dir string, o RestoreOptions) (*Plan, error) {
 	}
 	c.Groups = slices.DeleteFunc(c.Groups, func(g archive.Group) bool { return len(g.Offsets) == 0 })
 	if len(o.Topics) > 0 || o.Prefix != "" {
+		c.Quotas = nil
 		c.Users, c.ACLs = nil, nil // They belong to a restore of the whole cluster.
 	}
 	o.Name = name
@@ -98,10 +100,10 @@ func Restore(ctx context.Context, client *kgo.Client, p *Plan) (Restored, error)
 	r := &restorer{cluster: newCluster(client, p.opts.Progress), Plan: *p, marker: "chronik-restore-" + p.opts.Name, groups: make(map[string]kadm.Offsets)}
 	s := summaryOf(p.opts.Name, p.manifest)
 	if err := r.prepare(ctx); err != nil || p.opts.DryRun {
-		return Restored{s.Name, s.Topics, s.Partitions, s.Groups, s.Records, s.Bytes, 0, s.Users, s.ACLs}, err
+		return Restored{s.Name, s.Topics, s.Partitions, s.Groups, s.Records, s.Bytes, 0, s.Users, s.ACLs, s.Quotas}, err
 	}
 	err := r.run(ctx)
-	return Restored{s.Name, s.Topics, s.Partitions, s.Groups, r.records, s.Bytes, r.renumbered, r.addedUsers, r.addedACLs}, err
+	return Restored{s.Name, s.Topics, s.Partitions, s.Groups, r.records, s.Bytes, r.renumbered, r.addedUsers, r.addedACLs, r.addedQuotas}, err
 }
 
 // restorer restores one backup.
@@ -122,7 +124,7 @@ type restorer struct {
 	records    int64
 	renumbered int
 
-	addedUsers, addedACLs int
+	addedUsers, addedACLs, addedQuotas int
 }
 
 // prepare checks for conflicts and corrupt files. It changes nothing.
@@ -145,7 +147,7 @@ func (r *restorer) prepare(ctx context.Context) error {
 			verb(len(taken), "topic already exists", "topics already exist"), strings.Join(taken, ", "))
 	}
 	for _, g := range r.manifest.Groups {
-		if _, err := cli.OffsetsBefore(ctx, r.admin, r.opts.Prefix+g.Name); err != nil {
+		if _, err := cli.OffsetsBefore(ctx, r.client, r.opts.Prefix+g.Name); err != nil {
 			return err
 		}
 	}
@@ -193,6 +195,9 @@ func (r *restorer) run(ctx context.Context) error {
 		if err := r.commit(ctx, r.opts.Prefix+g.Name, r.groups[g.Name]); err != nil {
 			return err
 		}
+	}
+	if err := r.restoreQuotas(ctx); err != nil {
+		return err
 	}
 	if err := r.restoreAccess(ctx); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"errors"
 	"regexp"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,7 +26,7 @@ func (h *Handler) apiVersions(_ *conn.Request, req kmsg.Request) kmsg.Response {
 		resp.ErrorCode = h.count(kerror)
 		return resp
 	}
-	resp.ApiKeys = advertised()
+	resp.ApiKeys = advertised(h.opts.Metadata.Image().Level())
 	h.features(resp)
 	return resp
 }
@@ -86,9 +87,14 @@ func (h *Handler) features(resp *kmsg.ApiVersionsResponse) {
 	}
 }
 
-func advertised() []kmsg.ApiVersionsResponseApiKey {
+// advertised lists the APIs of a cluster at a feature level. It omits those that would fail with
+// UNSUPPORTED_VERSION, so that clients fall back to older ones.
+func advertised(level uint32) []kmsg.ApiVersionsResponseApiKey {
 	keys := make([]kmsg.ApiVersionsResponseApiKey, 0, len(table))
 	for i := range table {
+		if level < table[i].Level && errors.Is(table[i].levelError, kerr.UnsupportedVersion) {
+			continue
+		}
 		k := kmsg.NewApiVersionsResponseApiKey()
 		k.ApiKey, k.MinVersion, k.MaxVersion = int16(table[i].Key), table[i].Min, table[i].Max
 		if table[i].advertiseV0 {
@@ -104,7 +110,7 @@ func advertised() []kmsg.ApiVersionsResponseApiKey {
 func (h *Handler) rejectApiVersions(r *conn.Request) error {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = kerr.UnsupportedVersion.Code
-	resp.ApiKeys = advertised()
+	resp.ApiKeys = advertised(h.opts.Metadata.Image().Level())
 	resp.SetVersion(0)
 	r.Respond(protocol.AppendResponseFrame(r.Scratch(), r.Header.CorrelationID, resp))
 	return nil

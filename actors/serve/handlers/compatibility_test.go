@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"chronik/cluster/metafsm"
 	"chronik/cluster/topicconfig"
 	"chronik/internal/golden"
 	"chronik/protocol"
@@ -66,7 +67,7 @@ func TestCompatibilityIsGenerated(t *testing.T) {
 func TestUnservedAPIsAreNotServed(t *testing.T) {
 	t.Parallel()
 	for _, u := range unsupportedAPIs(t) {
-		for _, k := range advertised() {
+		for _, k := range advertised(metafsm.MaxLevel) {
 			require.NotContains(t, u.Keys, protocol.APIKey(k.ApiKey))
 		}
 	}

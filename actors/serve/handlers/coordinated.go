@@ -37,6 +37,8 @@ type restricted struct {
 	// complete adds the denied items to a response and removes what the client may not see; nil
 	// if there is nothing to do. It may run concurrently for the response and for a timeout.
 	complete func(kmsg.Response)
+	// mayDescribe limits the topics that a group coordinator assigns to the client; nil allows all.
+	mayDescribe func(topic string) bool
 }
 
 // addTo returns the denied items as the whole response, or the function that adds them to the
@@ -89,7 +91,9 @@ type coordinated struct {
 }
 
 func (c *coordinated) toGroups(r *conn.Request) {
-	c.h.opts.Coordinators.Handle(c.req, clientOf(r), c.start(r))
+	client := clientOf(r)
+	client.MayDescribe = c.rest.mayDescribe
+	c.h.opts.Coordinators.Handle(c.req, client, c.start(r))
 }
 
 func (c *coordinated) toTransactions(r *conn.Request) {

@@ -49,6 +49,8 @@ type Client struct {
 	Host string
 	// Guard belongs to a TxnOffsetCommit whose transaction was verified, see groupfsm.Call.
 	Guard uint64
+	// MayDescribe is the client's permission on topics, see groupfsm.Call.
+	MayDescribe func(topic string) bool
 }
 
 // Config holds the settings that handlers need.

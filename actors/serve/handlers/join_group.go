@@ -20,7 +20,7 @@ func (*Handler) prepareJoinGroup(r *conn.Request, req kmsg.Request) kmsg.Respons
 }
 
 func (*Handler) authorizeJoinGroup(a *permissions, q *kmsg.JoinGroupRequest) restricted {
-	return a.requireGroup(toRead, q.Group, q)
+	return a.requireMember(q.Group, q)
 }
 
 // joinTimeLimit allows for the wait for the other members.

@@ -25,7 +25,7 @@ func (h *Handler) prepareSyncGroup(r *conn.Request, req kmsg.Request) kmsg.Respo
 }
 
 func (*Handler) authorizeSyncGroup(a *permissions, q *kmsg.SyncGroupRequest) restricted {
-	return a.requireGroup(toRead, q.Group, q)
+	return a.requireMember(q.Group, q)
 }
 
 // syncTimeLimit is how long members may wait for the leader's assignment.

@@ -28,10 +28,11 @@ func init() { //nolint:gochecknoinits // the table refers to handlers that refer
 
 // Notes that several rows share.
 const (
-	securityDisabled = "Returns SECURITY_DISABLED unless ACLs are enforced; see [Authorization](#authorization)."
-	assignedOrder    = "Manually assigned replicas are reported in the order of their shard, which may differ from the request."
-	otherConfigs     = "Client metrics."
-	fixedConfigs     = "Internal topics cannot be reconfigured. See [Broker configuration](#broker-configuration) and [Group configuration](#group-configuration)."
+	securityDisabled    = "Returns SECURITY_DISABLED unless ACLs are enforced; see [Authorization](#authorization)."
+	advertisedFromLevel = "Not advertised below its feature level, so that clients can fall back to the classic protocol."
+	assignedOrder       = "Manually assigned replicas are reported in the order of their shard, which may differ from the request."
+	otherConfigs        = "Client metrics."
+	fixedConfigs        = "Internal topics cannot be reconfigured. See [Broker configuration](#broker-configuration) and [Group configuration](#group-configuration)."
 )
 
 func apis() []API { //nolint:funlen // it is a table
@@ -273,6 +274,18 @@ func apis() []API { //nolint:funlen // it is a table
 			Key: protocol.ListTransactions, Min: 0, Max: 2, Level: shardfsm.TxnLevel, levelError: kerr.ClusterAuthorizationFailed, Needs: []Permission{{toDescribe, aTransaction}},
 			weight: weightDefault, audit: auditDenials, onTimeout: failResponse, fail: txnfsm.ErrorResponse,
 			authorize: authorizeWith((*Handler).authorizeListTransactions), forward: (*coordinated).toTransactions,
+		},
+		{
+			Key: protocol.ConsumerGroupHeartbeat, Min: 0, Max: 1, Level: metafsm.ConsumerProtocolLevel, levelError: kerr.UnsupportedVersion, Needs: []Permission{{toRead, aGroup}, {toDescribe, aTopic}},
+			weight: weightDefault, audit: auditDenials, onTimeout: failResponse, fail: failConsumerProtocol,
+			authorize: authorizeWith((*Handler).authorizeConsumerGroupHeartbeat), forward: (*coordinated).toGroups,
+			Note: advertisedFromLevel,
+		},
+		{
+			Key: protocol.ConsumerGroupDescribe, Min: 0, Max: 1, Level: metafsm.ConsumerProtocolLevel, levelError: kerr.UnsupportedVersion, Needs: []Permission{{toDescribe, aGroup}, {toDescribe, aTopic}},
+			weight: weightDefault, audit: auditDenials, onTimeout: failResponse, fail: failConsumerProtocol,
+			authorize: authorizeWith((*Handler).authorizeConsumerGroupDescribe), forward: (*coordinated).toGroups,
+			Note: advertisedFromLevel,
 		},
 		{
 			Key: protocol.ListConfigResources, Min: 0, Max: 1, Needs: []Permission{{toDescribeConfigs, theCluster}}, Whole: true,

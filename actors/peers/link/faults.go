@@ -61,6 +61,7 @@ type faultKey struct {
 // faultFlow holds the withheld frames of one lane and direction.
 type faultFlow struct {
 	delayed []func()
+	due     int    // how many of delayed have waited long enough
 	held    func() // waits for the next frame to overtake it
 }
 
@@ -236,15 +237,23 @@ func (f *Faults) settle(k faultKey) {
 	f.armed.Store(len(f.rules) > 0 || len(f.flows) > 0)
 }
 
-// arrive delivers the oldest delayed frame: there is one call for each.
+// arrive is called once for each delayed frame. It preserves their order: one goroutine delivers
+// at a time, and a frame stays queued until it is delivered, so that new frames wait behind it.
 func (f *Faults) arrive(k faultKey) {
 	f.mu.Lock()
+	defer f.mu.Unlock()
 	fl := f.flows[k]
-	next := fl.delayed[0]
-	fl.delayed = fl.delayed[1:]
+	if fl.due++; fl.due > 1 {
+		return
+	}
+	for ; fl.due > 0; fl.due-- {
+		next := fl.delayed[0]
+		f.mu.Unlock()
+		next()
+		f.mu.Lock()
+		fl.delayed = fl.delayed[1:]
+	}
 	f.settle(k)
-	f.mu.Unlock()
-	next()
 }
 
 // letGo delivers a held frame that nothing has overtaken.

@@ -89,6 +89,28 @@ func TestFaults(t *testing.T) {
 	require.False(t, f.cut("n2", raft.LaneLog, In))
 }
 
+// A frame that is sent while a delayed one is being delivered must not overtake it.
+func TestDelayKeepsOrder(t *testing.T) {
+	t.Parallel()
+	f, clock := NewFaults(7), runtime.NewVirtualClock(time.Unix(0, 0))
+	f.Set("n2", raft.LaneLog, Out, Fault{Delay: time.Second})
+	var out []string
+	send := func(name string, beforeDelivery func()) {
+		deliver := func(item) {
+			beforeDelivery()
+			out = append(out, name)
+		}
+		if !f.holds(faultKey{"n2", raft.LaneLog, Out}, item{kind: kindCall}, &Network{clock: clock}, deliver) {
+			deliver(item{})
+		}
+	}
+	send("first", func() { send("second", func() {}) })
+	f.Clear()
+	clock.Advance(2 * time.Second)
+	require.Equal(t, []string{"first", "second"}, out)
+	require.True(t, f.unused())
+}
+
 // TestOneWayCut cuts one direction between two nodes: both notice, and both
 // come back.
 func TestOneWayCut(t *testing.T) {

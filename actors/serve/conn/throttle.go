@@ -50,7 +50,7 @@ func (c *Conn) awaitUnmute() error {
 	if err := c.await(2); err != nil {
 		return err
 	}
-	key, _ := c.br.Peek(2) //nolint:errcheck // they are buffered
+	key, _ := c.br.Peek(2) // they are buffered
 	if unmuted := c.srv.opts.Unmuted; unmuted != nil && unmuted(protocol.APIKey(binary.BigEndian.Uint16(key))) {
 		return nil
 	}

@@ -128,6 +128,9 @@ func auditAlterClientQuotas(d *audit.Details, q *kmsg.AlterClientQuotasRequest, 
 			entity.Add(part.Type, part.Name) //nolint:errcheck // the result has the error
 		}
 		code, of := d.Code(audit.Target{}), audit.Truncate(entity.String())
+		if len(e.Ops) == 0 {
+			d.Add(code, "%s: no change", of)
+		}
 		for _, op := range e.Ops {
 			if op.Remove {
 				d.Add(code, "%s: delete %s", of, op.Key)

@@ -26,7 +26,7 @@ type unsupported struct {
 func unsupportedAPIs(t *testing.T) []unsupported {
 	t.Helper()
 	all := []unsupported{
-		{names: "^(Consumer|Streams)Group", Reason: "Only the classic group protocol is supported. It is the clients' default."},
+		{names: "^StreamsGroup", Reason: "Kafka Streams uses the classic group protocol by default, which is supported."},
 		{names: "Share", Reason: "Share groups are not supported."},
 		{names: "Telemetry", Reason: "Client metrics are not collected."},
 		{names: "DelegationToken", Reason: "Delegation tokens are not supported."},

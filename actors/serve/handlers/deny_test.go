@@ -70,7 +70,8 @@ func kafkasDenial(key protocol.APIKey, version int16) []int16 {
 		protocol.DescribeTopicPartitions, protocol.DescribeConfigs, protocol.AlterConfigs, protocol.IncrementalAlterConfigs):
 		return []int16{kerr.TopicAuthorizationFailed.Code}
 	case in(protocol.OffsetCommit, protocol.OffsetFetch, protocol.OffsetDelete, protocol.FindCoordinator, protocol.JoinGroup,
-		protocol.SyncGroup, protocol.Heartbeat, protocol.LeaveGroup, protocol.DescribeGroups, protocol.DeleteGroups):
+		protocol.SyncGroup, protocol.Heartbeat, protocol.LeaveGroup, protocol.DescribeGroups, protocol.DeleteGroups,
+		protocol.ConsumerGroupHeartbeat, protocol.ConsumerGroupDescribe):
 		return []int16{kerr.GroupAuthorizationFailed.Code}
 	case in(protocol.InitProducerId, protocol.AddOffsetsToTxn, protocol.EndTxn, protocol.TxnOffsetCommit, protocol.DescribeTransactions),
 		in(protocol.AddPartitionsToTxn) && version < brokersVersion:
@@ -141,6 +142,8 @@ func onlyLists(req kmsg.Request) bool {
 	case *kmsg.OffsetFetchRequest:
 		return q.Version >= groupsFrom && len(q.Groups) == 0
 	case *kmsg.DescribeGroupsRequest:
+		return len(q.Groups) == 0
+	case *kmsg.ConsumerGroupDescribeRequest:
 		return len(q.Groups) == 0
 	case *kmsg.DeleteGroupsRequest:
 		return len(q.Groups) == 0

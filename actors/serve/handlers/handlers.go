@@ -7,10 +7,16 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"chronik/actors/control/leaders"
 	"chronik/actors/runtime"
 	"chronik/actors/serve/audit"
 	"chronik/actors/serve/conn"
+	metering "chronik/actors/serve/quota"
 	"chronik/actors/shards/commit"
 	"chronik/actors/shards/partition"
 	"chronik/cluster/authz"
@@ -18,13 +24,6 @@ import (
 	"chronik/cluster/placement"
 	"chronik/cluster/topicconfig"
 	"chronik/protocol"
-
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/rs/zerolog"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	metering "chronik/actors/serve/quota"
 )
 
 // Metadata is how handlers read and change the cluster's metadata.

@@ -1,14 +1,14 @@
 package handlers
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"chronik/cluster/groupfsm"
 	"chronik/cluster/metafsm"
 	"chronik/cluster/shardfsm"
 	"chronik/cluster/txnfsm"
 	"chronik/protocol"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Table returns the supported APIs, ordered by key.

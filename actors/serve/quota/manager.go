@@ -45,6 +45,8 @@ type Manager struct {
 	start   time.Time // all other times are durations since this
 	seed    maphash.Seed
 	history history
+	// rejections varies the pauses of rejected requests.
+	rejections atomic.Uint32
 
 	mu      sync.Mutex         // guards the rest; a request whose meter has its bucket does not take it
 	buckets map[uint64]*bucket // by the hash of their budget, so that long client ids cost nothing

@@ -2,7 +2,6 @@ package quota
 
 import (
 	"math"
-	"math/rand/v2"
 	"time"
 
 	"chronik/cluster/quota"
@@ -116,7 +115,9 @@ func (c *Meter) pause(key quota.Key, debt time.Duration) time.Duration {
 // budget that return when the debt has fallen.
 func (c *Meter) reject(key quota.Key, debt time.Duration) Verdict {
 	c.buckets[key].series.rejected.Inc()
-	return Verdict{Rejected: true, Pause: c.pause(key, min(debt, PauseMax-rand.N(PauseMax/2)))} //nolint:gosec // jitter
+	const step = PauseMax / 2 * 618 / 1000 // the golden ratio spreads successive values evenly
+	jitter := time.Duration(c.m.rejections.Add(1)%1000) * step % (PauseMax / 2)
+	return Verdict{Rejected: true, Pause: c.pause(key, min(debt, PauseMax-jitter))}
 }
 
 // first reports whether this is the connection's first request for the key.

@@ -222,6 +222,16 @@ func guardedGroups() []guardedRequest {
 			q.Groups = []string{name}
 			return q
 		}),
+		{api: protocol.ConsumerGroupHeartbeat, needs: rights(opRead, anyGroup, opDescribe, anyTopic), refused: kerr.GroupAuthorizationFailed, make: func(_ int16, name string, _ [16]byte) kmsg.Request {
+			q := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+			q.Group, q.MemberID, q.MemberEpoch, q.SubscribedTopicNames = name, "member", 1, []string{name}
+			return q
+		}},
+		group(protocol.ConsumerGroupDescribe, opDescribe, func(_ int16, name string) kmsg.Request {
+			q := kmsg.NewPtrConsumerGroupDescribeRequest()
+			q.Groups = []string{name}
+			return q
+		}),
 		group(protocol.DeleteGroups, opDelete, func(_ int16, name string) kmsg.Request {
 			q := kmsg.NewPtrDeleteGroupsRequest()
 			q.Groups = []string{name}

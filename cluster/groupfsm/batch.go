@@ -110,10 +110,13 @@ func (g *group) stage(records ...Record) {
 	}
 }
 
+// staged reports whether a group, which may be nil, has records in its open batch.
+func (g *group) staged() bool { return g != nil && g.batch != nil && len(g.batch.records) > 0 }
+
 // respond calls send once the records that the decision may depend on have applied. If they fail,
 // the request gets an error that makes the client retry.
 func (c *Coordinator) respond(g *group, call Call, req kmsg.Request, send func(nowMs int64)) {
-	if g == nil || g.batch == nil || len(g.batch.records) == 0 {
+	if !g.staged() {
 		send(call.NowMs)
 		return
 	}

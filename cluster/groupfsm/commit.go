@@ -33,10 +33,7 @@ func (c *Coordinator) admit(who committer, nowMs int64) (*group, int16) {
 	}
 	g := c.lookup(who.group, nowMs)
 	if g == nil {
-		if who.generation >= 0 && who.knowsEpochs {
-			return nil, codeGroupIDNotFound
-		}
-		if who.generation >= 0 {
+		if who.generation >= 0 { // unlike Kafka's GROUP_ID_NOT_FOUND, this makes a classic member rejoin
 			return nil, codeIllegalGeneration
 		}
 		g = newGroup(who.group, c.stampMs(nowMs))

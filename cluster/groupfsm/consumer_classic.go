@@ -78,7 +78,11 @@ func (c *Coordinator) checkClassicJoin(d *draft, call Call, r *kmsg.JoinGroupReq
 	switch {
 	case d.full(r.MemberID, instance, s):
 		return j, codeGroupMaxSizeReached
-	case r.ProtocolType != consumerProtocolType || !readable || !compatible, s.Migration == MigrateDisabled && !isClassic:
+	case r.ProtocolType != consumerProtocolType || !compatible, s.Migration == MigrateDisabled && !isClassic:
+		return j, codeInconsistentProtocol
+	case r.MemberID == "" && instance == "" && r.Version >= knownMemberVersion:
+		return j, codeMemberIDRequired
+	case !readable:
 		return j, codeInconsistentProtocol
 	case code != codeNone:
 		return j, code
@@ -109,14 +113,13 @@ func (c *Coordinator) namesUnknownTopic(sub *kmsg.ConsumerMemberMetadata) bool {
 func (c *Coordinator) joinConsumerGroup(g *group, call Call, r *kmsg.JoinGroupRequest) {
 	p, s := parked{token: call.Token, version: r.Version}, c.settings(g.id)
 	j, code := c.checkClassicJoin(g.consumer, call, r, s)
-	if code != codeNone {
-		c.joinError(p, r.MemberID, code)
-		return
-	}
-	m, id := j.known, cmp.Or(r.MemberID, newMemberID(cmp.Or(j.meta.InstanceID, call.ClientID), call.Unique))
+	m, id := j.known, cmp.Or(r.MemberID, newMemberID(cmp.Or(deref(r.InstanceID), call.ClientID), call.Unique))
 	switch {
-	case r.MemberID == "" && j.meta.InstanceID == "" && r.Version >= knownMemberVersion:
-		c.joinError(p, id, codeMemberIDRequired)
+	case code == codeMemberIDRequired:
+		c.joinError(p, id, code)
+		return
+	case code != codeNone:
+		c.joinError(p, r.MemberID, code)
 		return
 	case m == nil:
 		m = g.addConsumer(id, call.NowMs)
@@ -164,7 +167,7 @@ func (c *Coordinator) syncConsumerGroup(g *group, call Call, r *kmsg.SyncGroupRe
 	case code != codeNone:
 	case differs(r.ProtocolType, consumerProtocolType) || r.Protocol != nil && !m.meta.Classic.supports(*r.Protocol):
 		code = codeInconsistentProtocol
-	case m.current.Epoch < g.consumer.target.Epoch && m.current.State != stateUnrevoked:
+	case m.current.Epoch < g.consumer.target.Epoch && m.current.State != stateUnrevoked, !c.canName(m.current.Assigned):
 		code = codeRebalanceInProgress
 		c.awaitMember(g, m, call.NowMs)
 	}
@@ -176,17 +179,22 @@ func (c *Coordinator) syncConsumerGroup(g *group, call Call, r *kmsg.SyncGroupRe
 	if m.rebalance.stop(); m.current.State == stateUnrevoked {
 		c.awaitMember(g, m, call.NowMs)
 	}
-	c.reply(call.Token, &kmsg.SyncGroupResponse{
+	c.replyUnbacked(call.Token, &kmsg.SyncGroupResponse{
 		Version: r.Version, ProtocolType: new(consumerProtocolType), Protocol: cmp.Or(r.Protocol, &m.meta.Classic.Protocols[0].Name),
-		MemberAssignment: c.classicAssignment(m, call),
-	})
+		MemberAssignment: c.classicAssignment(m, m.current.Assigned, call),
+	}, true)
 }
 
-// classicAssignment encodes a classic member's assigned partitions in the version of its subscription.
-func (c *Coordinator) classicAssignment(m *consumer, call Call) []byte {
+// canName reports whether each topic has a name or was deleted. A new leader's metadata may be behind.
+func (c *Coordinator) canName(partitions ownedPartitions) bool {
+	return c.known || len(c.namedPartitions(partitions.numbers()).TopicPartitions) == len(partitions)
+}
+
+// classicAssignment encodes partitions in the version of a classic member's subscription.
+func (c *Coordinator) classicAssignment(m *consumer, partitions ownedPartitions, call Call) []byte {
 	sub, _ := m.meta.Classic.subscription()
 	out := kmsg.ConsumerMemberAssignment{Version: min(sub.Version, highestAssignmentVersion)}
-	for _, t := range c.namedPartitions(m.current.Assigned.numbers()).TopicPartitions {
+	for _, t := range c.namedPartitions(partitions.numbers()).TopicPartitions {
 		if call.mayDescribe(t.Topic) {
 			out.Topics = append(out.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: t.Topic, Partitions: t.Partitions})
 		}

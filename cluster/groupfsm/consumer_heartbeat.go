@@ -45,9 +45,9 @@ func (c *Coordinator) Arrive(call Call, r *kmsg.ConsumerGroupHeartbeatRequest) (
 	done = meta.equal(m.meta) && !c.topicsStale(d) && !d.targetDue(s, call.NowMs) &&
 		!c.regexStale(d, meta.Regex, s, call.NowMs) && c.reconcile(d, m, r.Topics, false) == nil
 	if done {
-		resp := heartbeatResponse(r, m, false)
+		resp := heartbeatResponse(r, m, false, call.NowMs)
 		resp.HeartbeatIntervalMillis = g.heartbeatInterval(s, call.NowMs)
-		c.reply(call.Token, resp)
+		c.replyUnbacked(call.Token, resp, resp.Assignment != nil)
 	}
 	return c.take(), done
 }
@@ -59,11 +59,12 @@ func (c *Coordinator) consumerHeartbeat(call Call, r *heartbeatRequest) {
 		resp = &kmsg.ConsumerGroupHeartbeatResponse{Version: r.Version, ErrorCode: no.code, ErrorMessage: &no.message}
 	}
 	g := c.groups[r.Group]
+	unbacked := !g.staged() && (no != nil || resp.Assignment != nil)
 	c.respond(g, call, r, func(nowMs int64) {
 		if no == nil && r.MemberEpoch >= epochJoin {
 			resp.HeartbeatIntervalMillis = g.heartbeatInterval(c.settings(g.id), nowMs)
 		}
-		c.reply(call.Token, resp)
+		c.replyUnbacked(call.Token, resp, unbacked)
 	})
 }
 
@@ -78,6 +79,9 @@ func (c *Coordinator) decideHeartbeat(call Call, r *heartbeatRequest) (*kmsg.Con
 		return c.consumerJoin(g, call, r, s)
 	case g == nil:
 		return nil, reject(codeGroupIDNotFound, "Consumer group %s not found.", r.Group)
+	case g.consumer == nil && r.MemberEpoch > epochJoin:
+		// The member's own timeout may have downgraded the group. GROUP_ID_NOT_FOUND would stop it.
+		return nil, reject(codeUnknownMemberID, "Member %s is not a member of classic group %s.", r.MemberID, r.Group)
 	case g.consumer == nil:
 		return nil, reject(codeGroupIDNotFound, "Group %s is not a consumer group.", r.Group)
 	}
@@ -99,7 +103,7 @@ func (c *Coordinator) decideHeartbeat(call Call, r *heartbeatRequest) (*kmsg.Con
 	}
 	before := m.current.Assigned
 	c.update(g, m, new(updatedMember(m.meta, call, r)), r.Topics, call, s)
-	return heartbeatResponse(r, m, !before.equal(m.current.Assigned)), nil
+	return heartbeatResponse(r, m, !before.equal(m.current.Assigned), call.NowMs), nil
 }
 
 // consumerJoin handles epoch 0, for a group that may be nil or classic. A known member may join again:
@@ -140,7 +144,7 @@ func (c *Coordinator) consumerJoin(g *group, call Call, r *heartbeatRequest, s *
 	meta := new(updatedMember(&memberValue{InstanceID: m.meta.InstanceID}, call, r))
 	c.noteConsumer(g, m, meta, reason, nil, call.NowMs)
 	c.update(g, m, meta, claims{}, call, s)
-	return heartbeatResponse(r, m, true), nil
+	return heartbeatResponse(r, m, true, call.NowMs), nil
 }
 
 func errGroupFull(g *group, s *Settings) *rejection {
@@ -212,7 +216,7 @@ func checkHeartbeat(r *heartbeatRequest, s *Settings) *rejection {
 		problem = "RackId can't be empty."
 	case !storable(r.Group) || !storable(r.MemberID) || !storable(deref(r.InstanceID)) || !storable(deref(r.RackID)):
 		problem = "GroupId, MemberId, InstanceId and RackId are limited to 32767 bytes."
-	case joins && r.RebalanceTimeoutMillis < 0:
+	case joins && r.RebalanceTimeoutMillis == -1:
 		problem = "RebalanceTimeoutMs must be provided in first request."
 	case joins && (r.Topics == nil || len(r.Topics) > 0):
 		problem = "TopicPartitions must be empty when (re-)joining."
@@ -270,13 +274,21 @@ func (v *memberValue) equal(o *memberValue) bool {
 }
 
 // heartbeatResponse includes the assignment if it has changed or the client may have missed it. After
-// any failure, clients send a request with all fields.
-func heartbeatResponse(r *heartbeatRequest, m *consumer, changed bool) *kmsg.ConsumerGroupHeartbeatResponse {
+// a failure, clients send a request with all fields. A response can also be lost without that, so an
+// assignment is repeated until the client reports that it owns it.
+func heartbeatResponse(r *heartbeatRequest, m *consumer, changed bool, nowMs int64) *kmsg.ConsumerGroupHeartbeatResponse {
 	resp := &kmsg.ConsumerGroupHeartbeatResponse{Version: r.Version, MemberID: &m.id, MemberEpoch: m.current.Epoch}
 	full := r.RebalanceTimeoutMillis >= 0 && r.Topics != nil && (r.SubscribedTopicNames != nil || r.SubscribedTopicRegex != nil)
-	missed := r.MemberEpoch != m.current.Epoch && r.MemberEpoch == m.current.PreviousEpoch && r.Topics != nil && !m.current.Assigned.is(r.Topics)
+	owns := r.Topics != nil && m.current.Assigned.is(r.Topics)
+	if owns {
+		m.repeatMs = 0
+	}
+	missed := !owns && (r.MemberEpoch == m.current.PreviousEpoch && r.MemberEpoch != m.current.Epoch || m.repeatMs != 0 && nowMs >= m.repeatMs)
 	if !changed && !full && !missed {
 		return resp
+	}
+	if !owns {
+		m.repeatMs = nowMs + repeatAssignmentMs
 	}
 	resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
 	assigned := m.current.Assigned.numbers()

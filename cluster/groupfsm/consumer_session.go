@@ -10,6 +10,8 @@ const (
 	scanPauseMs = 250
 	// expirySlackMs lets a heartbeat arrive just after another member's session has ended.
 	expirySlackMs = 20
+	// repeatAssignmentMs is how long a member may take to acknowledge an assignment before it is sent again.
+	repeatAssignmentMs = 10_000
 )
 
 func (m *consumer) sessionMs(s *Settings) int64 {

@@ -51,11 +51,14 @@ type Reply struct {
 	Token uint64
 	// Response has the request's version.
 	Response kmsg.Response
+	// Confirm is set if the response would do harm if it came from a deposed leader, and no append
+	// proves the leadership. The caller must confirm it before it sends the response (R7).
+	Confirm bool
 }
 
 // Effects is what the caller must do for a decision.
 type Effects struct {
-	// Replies may be sent immediately.
+	// Replies may be sent immediately, unless their Confirm is set.
 	Replies []Reply
 	// Timers are new deadlines to watch.
 	Timers []Timer
@@ -303,6 +306,12 @@ func (c *Coordinator) take() Effects {
 
 func (c *Coordinator) reply(token uint64, resp kmsg.Response) {
 	c.out.Replies = append(c.out.Replies, Reply{Token: token, Response: resp})
+}
+
+// replyUnbacked is reply with [Reply.Confirm]. An outdated assignment would give a partition a second
+// owner (R25), and an outdated error could stop a consumer.
+func (c *Coordinator) replyUnbacked(token uint64, resp kmsg.Response, confirm bool) {
+	c.out.Replies = append(c.out.Replies, Reply{Token: token, Response: resp, Confirm: confirm})
 }
 
 // append requests a write. The group is busy until its outcome is known.

@@ -16,6 +16,7 @@ type consumer struct {
 	// JoinGroup or SyncGroup.
 	rebalance                  alarm
 	joinedMs, heardMs, sinceMs int64
+	repeatMs                   int64 // when to repeat its unacknowledged assignment, or 0
 }
 
 // draft is a consumer group as the leader keeps it: the logged state plus the records that are staged
@@ -208,12 +209,16 @@ func (c *Coordinator) loadDraft(g *group, logged *consumerState, nowMs int64) {
 		}
 	}
 	g.consumer, g.protocolType, g.state, g.resized = newDraft(logged), consumerProtocolType, logged.phase(), true
+	if g.state == Empty && logged.target.TimestampMs > 0 {
+		g.stateMs = logged.target.TimestampMs
+	}
 	s := c.settings(g.id)
 	for _, m := range g.consumer.sorted() {
 		m.joinedMs, m.heardMs, m.sinceMs = nowMs, nowMs, nowMs
 		endMs := nowMs + m.sessionMs(s)
 		if old := before[m.id]; old != nil {
 			m.session, m.rebalance, m.joinedMs, m.heardMs, m.sinceMs = old.session, old.rebalance, old.joinedMs, old.heardMs, old.sinceMs
+			m.repeatMs = old.repeatMs
 			endMs = max(m.heardMs+m.sessionMs(s), nowMs+c.cfg.PersistRetry.Milliseconds())
 		}
 		c.arm(&m.session, endMs, Timer{Kind: TimerConsumerSession, Group: g.id, Member: m.id})

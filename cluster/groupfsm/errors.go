@@ -131,19 +131,3 @@ func retriableWriteError(code int16) int16 {
 	}
 	return codeCoordinatorNotAvailable
 }
-
-// Fatal reports whether a response stops a consumer because of the group's state. A deposed leader's
-// state may be outdated, so the caller must confirm its leadership before it sends the response (R7).
-func Fatal(resp kmsg.Response) bool {
-	switch r := resp.(type) {
-	case *kmsg.ConsumerGroupHeartbeatResponse:
-		code := r.ErrorCode
-		return code == codeGroupIDNotFound || code == codeUnreleasedInstanceID || code == codeFencedInstanceID || code == codeGroupMaxSizeReached
-	case *kmsg.OffsetCommitResponse:
-		return len(r.Topics) > 0 && len(r.Topics[0].Partitions) > 0 && r.Topics[0].Partitions[0].ErrorCode == codeGroupIDNotFound
-	case *kmsg.TxnOffsetCommitResponse:
-		return len(r.Topics) > 0 && len(r.Topics[0].Partitions) > 0 && r.Topics[0].Partitions[0].ErrorCode == codeGroupIDNotFound
-	default:
-		return false
-	}
-}

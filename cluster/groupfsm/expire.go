@@ -1,6 +1,13 @@
 package groupfsm
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
+
+// keepEmptyConsumerGroup is how long an empty consumer group without offsets is kept. A member that
+// returns after its session has ended can then rejoin; GROUP_ID_NOT_FOUND would stop it.
+const keepEmptyConsumerGroup = 10 * time.Minute
 
 // expiry returns a predicate that reports whether a group's commit for a partition has expired
 // (KIP-211):
@@ -9,7 +16,7 @@ import "slices"
 //   - For an empty group, retention starts when the last member left, or at the commit if that is
 //     later. Such a commit comes from an operator or a client that assigns partitions itself. Kafka
 //     ignores the commit time here.
-//   - For a stable classic group of consumers, and for a consumer group (KIP-848) in any state, it
+//   - For a stable classic group of consumers, and for a consumer group (KIP-848) with members, it
 //     starts at the commit, and only for topics that the group no longer subscribes to.
 //   - For a simple group, it starts at the commit.
 //   - A group in any other state keeps everything.
@@ -18,7 +25,7 @@ import "slices"
 // leadership's monotonic time must agree.
 func (c *Coordinator) expiry(g *group, nowMs int64) func(TopicPartition) bool {
 	simple := g.protocolType == ""
-	stableConsumer := g.consumer != nil || g.state == Stable && g.protocolType == consumerProtocolType
+	stableConsumer := g.consumer != nil && g.state != Empty || g.state == Stable && g.protocolType == consumerProtocolType
 	if !simple && g.state != Empty && !stableConsumer {
 		return func(TopicPartition) bool { return false }
 	}
@@ -55,13 +62,19 @@ func (c *Coordinator) NeedsCleanup(groupID string, nowMs int64) bool {
 	if g == nil || g.inFlight != nil {
 		return false
 	}
-	return len(c.staleOffsets(g, nowMs)) > 0 || c.removable(g)
+	return len(c.staleOffsets(g, nowMs)) > 0 || c.removable(g, nowMs)
 }
 
 // removable reports whether nothing but the group's own record is left.
-func (c *Coordinator) removable(g *group) bool {
-	return g.state == Empty && len(g.pendingJoin) == 0 && len(c.groupTombstones(g)) > 0 &&
+func (c *Coordinator) removable(g *group, nowMs int64) bool {
+	return c.abandoned(g, nowMs) && len(c.groupTombstones(g)) > 0 &&
 		len(c.state.Offsets(g.id)) == 0 && len(c.state.pendingOffsets(g.id)) == 0
+}
+
+// abandoned reports whether a group has no members and expects none.
+func (c *Coordinator) abandoned(g *group, nowMs int64) bool {
+	keep := min(keepEmptyConsumerGroup, c.cfg.OffsetsRetention)
+	return g.state == Empty && len(g.pendingJoin) == 0 && (g.consumer == nil || c.stampMs(nowMs)-g.stateMs >= keep.Milliseconds())
 }
 
 // staleOffsets returns the partitions whose commits have expired or belong to deleted topics. It leaves
@@ -89,7 +102,7 @@ func (c *Coordinator) Cleanup(groupID string, nowMs int64) Effects {
 	if g == nil {
 		return c.take()
 	}
-	c.removeOffsets(g, c.staleOffsets(g, nowMs))
+	c.removeOffsets(g, c.staleOffsets(g, nowMs), nowMs)
 	return c.take()
 }
 
@@ -104,7 +117,7 @@ func (c *Coordinator) RemoveTopics(groupID string, topics []string, nowMs int64)
 		return !slices.Contains(topics, tp.Topic) || c.isPresent(groupID, tp)
 	})
 	if len(gone) > 0 {
-		c.removeOffsets(g, gone)
+		c.removeOffsets(g, gone, nowMs)
 	}
 	return c.take()
 }
@@ -117,14 +130,14 @@ func (c *Coordinator) isPresent(group string, tp TopicPartition) bool {
 }
 
 // removeOffsets writes tombstones, a bounded number per append.
-func (c *Coordinator) removeOffsets(g *group, gone []TopicPartition) {
+func (c *Coordinator) removeOffsets(g *group, gone []TopicPartition, nowMs int64) {
 	n := min(len(gone), maxTombstones)
 	var records []Record
 	for _, tp := range gone[:n] {
 		records = append(records, offsetTombstone(g.id, tp))
 	}
 	last := n == len(c.state.Offsets(g.id)) && len(c.state.pendingOffsets(g.id)) == 0
-	last = last && g.state == Empty && len(g.pendingJoin) == 0
+	last = last && c.abandoned(g, nowMs)
 	if last {
 		records = append(records, c.groupTombstones(g)...)
 	}
@@ -132,10 +145,10 @@ func (c *Coordinator) removeOffsets(g *group, gone []TopicPartition) {
 		return
 	}
 	c.append(g, &write{
-		applied: func(int64) {
+		applied: func(nowMs int64) {
 			switch {
 			case n < len(gone):
-				c.removeOffsets(g, gone[n:])
+				c.removeOffsets(g, gone[n:], nowMs)
 			case last:
 				g.deleted()
 			}

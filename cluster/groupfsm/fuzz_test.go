@@ -100,7 +100,8 @@ func TestReplaySkipsWhatItCannotRead(t *testing.T) {
 	}{
 		{key: nil, value: nil},
 		{key: []byte{0}, value: nil},
-		{key: []byte{0, 3, 1}, value: []byte{0, 0}, unknown: true},
+		{key: []byte{0, 9, 1}, value: []byte{0, 0}, unknown: true},
+		{key: []byte{0, 3, 1}, value: []byte{0, 0}},
 		{key: gk[:4], value: nil},
 		{key: ok[:5], value: nil},
 		{key: gk, value: []byte{0}},

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"chronik/cluster/assignor"
 )
 
 // A conversion is one batch, tombstones first, so no log shows a group of both types.
@@ -41,12 +43,28 @@ func (c *Coordinator) upgrade(g *group, instance string, s *Settings, nowMs int6
 		c.renew(g, m, s, nowMs)
 	}
 	g.putTargetEpoch(d.epoch.Epoch, 0)
-	_, d.epoch.MetadataHash = c.subscribedTopics(d, s)
-	if g.state != Stable { // the assignments are outdated
+	topics, hash := c.subscribedTopics(d, s)
+	if d.epoch.MetadataHash = hash; g.state != Stable || !covers(members, topics) { // the assignments are outdated
 		d.epoch.Epoch++
 	}
 	g.stage(consumerRecord(g.id, "", d.epoch))
 	return nil
+}
+
+// covers reports whether the members' targets include every partition of the topics.
+func covers(members []*consumer, topics map[string]assignor.Topic) bool {
+	assigned := map[[16]byte]int{}
+	for _, m := range members {
+		for id, partitions := range m.target.Partitions {
+			assigned[id] += len(partitions)
+		}
+	}
+	for _, t := range topics {
+		if assigned[t.ID] != int(t.Partitions) {
+			return false
+		}
+	}
+	return true
 }
 
 // resetClassic drops the group's classic members and deadlines.
@@ -165,7 +183,7 @@ func (c *Coordinator) downgrade(g *group, gone, heir *consumer, s *Settings, now
 		classic.add(c.classicMember(m), consumerProtocolType)
 		classic.generation = max(classic.generation, m.current.Epoch)
 	}
-	stable := heir != nil && d.epoch.Epoch == d.target.Epoch &&
+	stable := heir != nil && c.known && !c.topicsStale(d) && d.epoch.Epoch == d.target.Epoch &&
 		!slices.ContainsFunc(members, func(m *consumer) bool { return !m.reconciled(d.target.Epoch) })
 	meta := classic.snapshotMetadata(currentAssignment)
 	if !stable { // the departed member makes the next coordinator rebalance too
@@ -191,11 +209,18 @@ func (c *Coordinator) downgrade(g *group, gone, heir *consumer, s *Settings, now
 	return true
 }
 
+// classicMember converts a member for a downgrade. Its assignment is all that it owns: if the group is
+// upgraded before it has rebalanced, no other member may get what this one has yet to revoke (R25).
 func (c *Coordinator) classicMember(from *consumer) *member {
+	owned := ownedPartitions{}
+	for p := range from.current.owned {
+		owned.add(p.topic, ownedPartition{Partition: p.partition})
+	}
+	owned.sort()
 	m := &member{
 		id: from.id, clientID: from.meta.ClientID, clientHost: from.meta.ClientHost, joinedMs: from.joinedMs,
 		rebalanceMs: from.meta.RebalanceTimeoutMs, sessionMs: from.meta.Classic.SessionTimeoutMs,
-		assignment: c.classicAssignment(from, Call{}), instanceID: optional(from.meta.InstanceID), oldEpoch: from.current.Epoch,
+		assignment: c.classicAssignment(from, owned, Call{}), instanceID: optional(from.meta.InstanceID), oldEpoch: from.current.Epoch,
 	}
 	for _, p := range from.meta.Classic.Protocols {
 		m.protocols = append(m.protocols, protocol{p.Name, p.Metadata})

@@ -41,6 +41,7 @@ func (c *Coordinator) currentCatalog() *catalog {
 	return &c.catalog
 }
 
+// compileRegex returns an expression that matches whole names.
 func compileRegex(text string) (*regexp.Regexp, error) {
 	tooLarge := fmt.Errorf("it exceeds %d bytes or terms", maxRegexSize)
 	if len(text) > maxRegexSize {
@@ -53,7 +54,7 @@ func compileRegex(text string) (*regexp.Regexp, error) {
 	if regexTerms(tree) > maxRegexSize {
 		return nil, tooLarge
 	}
-	return regexp.Compile(text)
+	return regexp.Compile("^(?:" + tree.String() + ")$") // not text, which may end inside \Q
 }
 
 func regexTerms(re *syntax.Regexp) int {
@@ -94,9 +95,8 @@ func (c *Coordinator) resolveRegex(g *group, text string, call Call) bool {
 	d, all := g.consumer, c.currentCatalog()
 	var topics []string
 	if re, err := compileRegex(text); err == nil { // it compiled when the member subscribed
-		re.Longest()
 		for _, name := range all.names {
-			if re.FindString(name) == name && call.mayDescribe(name) {
+			if re.MatchString(name) && call.mayDescribe(name) {
 				topics = append(topics, name)
 			}
 		}

@@ -44,8 +44,8 @@ func (c *Coordinator) raiseEpoch(g *group, s *Settings, changed bool, nowMs int6
 	}
 	d.epoch = &groupEpochValue{Epoch: d.epoch.Epoch + 1, MetadataHash: hash}
 	g.stage(consumerRecord(g.id, "", d.epoch))
-	if len(d.members) == 0 { // nobody would ask for the target
-		g.putTargetEpoch(d.epoch.Epoch, 0)
+	if len(d.members) == 0 { // nobody would ask for the target. The retention of offsets starts at its timestamp
+		g.putTargetEpoch(d.epoch.Epoch, c.stampMs(nowMs))
 	}
 	return topics
 }

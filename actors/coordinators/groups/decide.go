@@ -95,7 +95,7 @@ func (c *coordinator) Timeout(ctx *runtime.Context, t groupfsm.Timer, _ int64) {
 // carryOut executes the effects of a decision.
 func (c *coordinator) carryOut(ctx *runtime.Context, fx groupfsm.Effects) {
 	for i, reply := range fx.Replies {
-		if groupfsm.Fatal(reply.Response) {
+		if reply.Confirm {
 			c.ReplyConfirmed(ctx, fx.Replies[i:i+1])
 		} else {
 			c.Reply(fx.Replies[i : i+1])
@@ -124,7 +124,8 @@ func (c *coordinator) carryOut(ctx *runtime.Context, fx groupfsm.Effects) {
 
 // newUUID returns a random (version 4) UUID, the suffix of Kafka's member IDs.
 func newUUID(ctx *runtime.Context) string {
-	hi, lo := ctx.Rand().Uint64(), ctx.Rand().Uint64()
+	// An actor that is spawned again under the same name draws the same numbers.
+	hi, lo := ctx.Rand().Uint64()^uint64(ctx.Now().UnixNano()), ctx.Rand().Uint64() //nolint:gosec // only the bits matter
 	hi = hi&^0xf000 | 0x4000
 	lo = lo&^(0xc<<60) | 0x8<<60
 	return fmt.Sprintf("%08x-%04x-%04x-%04x-%012x", hi>>32, hi>>16&0xffff, hi&0xffff, lo>>48, lo&(1<<48-1))

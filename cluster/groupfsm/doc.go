@@ -1,5 +1,6 @@
 // Package groupfsm is the group coordinator's state machine. It implements Kafka's classic
-// consumer group protocol and committed offsets for one partition of __consumer_offsets.
+// group protocol, the consumer protocol (KIP-848) and committed offsets for one partition of
+// __consumer_offsets.
 //
 // It has two main types:
 //
@@ -17,8 +18,16 @@
 // to append as one batch. The caller then calls [Coordinator.Applied] once the batch is replayed
 // into the State, or [Coordinator.Failed] if the append failed, and sends the responses that those
 // return. In between, the group is [Coordinator.Busy] and the caller queues everything that would
-// change it (R21: one state-changing append in flight per group). Heartbeats and reads are not
-// queued.
+// change it (R21: one state-changing append in flight per group). Classic heartbeats and reads
+// are not queued.
+//
+// # Consumer groups
+//
+// [Coordinator.Arrive] renews the session of a ConsumerGroupHeartbeat and responds if it changes
+// nothing. Other heartbeats, and commits, wait for the group's turn. [Coordinator.Stage] decides
+// them in order on a draft of the group, and [Coordinator.Flush] returns their records as one batch.
+// A failed append discards the draft. A partition has at most one owner (R25): see reconcile.go for
+// a member's steps, target.go for assignments and migrate.go for changes of protocol.
 //
 // # Deadlines
 //

@@ -58,6 +58,8 @@ type logged struct {
 type op struct {
 	group string
 	run   func() Effects
+	// staged is set if run leaves its records in the open batch.
+	staged bool
 }
 
 // world plays the actor: it queues per group, appends, replays, answers, and
@@ -80,6 +82,11 @@ type world struct {
 	tokens  uint64
 	unique  int
 	onApply func(*world, string)
+
+	batching    bool // use Arrive, Stage and Flush, as the actor does
+	appends     int
+	confirmed   map[uint64]bool // Reply.Confirm by token
+	mayDescribe func(string) bool
 }
 
 func newWorld(t require.TestingT, cfg Config) *world {
@@ -88,7 +95,7 @@ func newWorld(t require.TestingT, cfg Config) *world {
 	w := &world{
 		t: t, cfg: cfg, nowMs: 1_000_000, state: NewState(),
 		topics:  testTopics{"apples": 3, "bananas": 2, "cherries": 1},
-		waiting: map[uint64]kmsg.Request{}, answers: map[uint64]kmsg.Response{},
+		waiting: map[uint64]kmsg.Request{}, answers: map[uint64]kmsg.Response{}, confirmed: map[uint64]bool{},
 	}
 	w.lead()
 	return w
@@ -159,6 +166,7 @@ func (w *world) answer(token uint64, resp kmsg.Response) {
 func (w *world) take(group string, fx Effects) {
 	for _, r := range fx.Replies {
 		w.answer(r.Token, r.Response)
+		w.confirmed[r.Token] = r.Confirm
 	}
 	w.timers = append(w.timers, fx.Timers...)
 	if len(fx.Records) == 0 {
@@ -170,6 +178,7 @@ func (w *world) take(group string, fx Effects) {
 	require.True(w.t, w.c.Busy(fx.Group))
 	require.NotContains(w.t, w.flight, fx.Group, "R21: two appends in flight")
 	w.flight[fx.Group] = fx
+	w.appends++
 	if !w.hold {
 		w.settle(fx.Group, 0)
 	}
@@ -209,12 +218,17 @@ func (w *world) pump(group string) {
 		next := w.queue[group][0]
 		w.queue[group] = w.queue[group][1:]
 		w.take(group, next.run())
+		if rest := w.queue[group]; next.staged && (len(rest) == 0 || !rest[0].staged) {
+			w.take(group, w.c.Flush(group, w.nowMs))
+		}
 	}
 }
 
-func (w *world) turn(group string, run func() Effects) {
-	w.queue[group] = append(w.queue[group], op{group, run})
-	w.pump(group)
+func (w *world) turn(group string, run func() Effects) { w.enqueue(op{group, run, false}) }
+
+func (w *world) enqueue(o op) {
+	w.queue[o.group] = append(w.queue[o.group], o)
+	w.pump(o.group)
 }
 
 // ask sends a request through its encoding and returns its token.
@@ -226,13 +240,22 @@ func (w *world) ask(client string, req kmsg.Request) uint64 {
 	w.unique++
 	token := w.tokens
 	w.waiting[token] = decoded
-	call := Call{Token: token, ClientID: client, ClientHost: "/10.0.0.1", Unique: fmt.Sprint(w.unique)}
+	call := Call{Token: token, ClientID: client, ClientHost: "/10.0.0.1", Unique: fmt.Sprint(w.unique), NowMs: w.nowMs, MayDescribe: w.mayDescribe}
+	if r, ok := decoded.(*heartbeatRequest); ok {
+		fx, done := w.c.Arrive(call, r)
+		if w.take("", fx); done {
+			return token
+		}
+	}
+	staged := w.batching && Batches(decoded)
 	run := func() Effects {
-		call.NowMs = w.nowMs
+		if call.NowMs = w.nowMs; staged {
+			return w.c.Stage(call, decoded)
+		}
 		return w.c.Decide(call, decoded)
 	}
 	if group, ok := Turn(decoded); ok {
-		w.turn(group, run)
+		w.enqueue(op{group, run, staged})
 	} else {
 		w.take("", run())
 	}
@@ -255,7 +278,11 @@ func (w *world) advance(d time.Duration) {
 		t := w.timers[i]
 		w.timers = slices.Delete(w.timers, i, i+1)
 		w.nowMs = max(w.nowMs, t.AtMs)
-		w.turn(t.Group, func() Effects { return w.c.Timeout(t, w.nowMs) })
+		if t.Batches() {
+			w.enqueue(op{t.Group, func() Effects { return w.c.StageTimeout(t, w.nowMs) }, true})
+		} else {
+			w.turn(t.Group, func() Effects { return w.c.Timeout(t, w.nowMs) })
+		}
 	}
 	w.nowMs = end
 }

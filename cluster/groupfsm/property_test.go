@@ -324,7 +324,7 @@ func (h *history) checkGroups() {
 		require.GreaterOrEqual(h.rt, g.generation, h.live[g], "generation of %s went back", id)
 		h.live[g] = g.generation
 		switch g.state {
-		case Empty, Dead:
+		case Empty, Dead, Assigning, Reconciling:
 			require.Empty(h.rt, g.members, id)
 		case PreparingRebalance:
 			for _, m := range g.members {

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Size returns the bytes of protocol metadata and subscriptions that all members hold. A member's metadata is kept
-// for as long as it is a member.
+// Size returns the bytes of protocol metadata and subscriptions that all members hold. A member's
+// metadata is kept for as long as it is a member.
 func (c *Coordinator) Size() int64 { return c.size }
 
 // Growth returns how much Size would grow if the request were accepted.

@@ -368,6 +368,7 @@ func TestNewLeaderWithOldMetadataRevokesNothing(t *testing.T) {
 	w := newConsumerWorld(t, Settings{})
 	a := w.reader("a", "bananas").beat()
 	old := w.reader("", "apples").rejoin()
+	a.beat()
 	delete(w.topics, "apples")
 	w.failover(false)
 	records := len(w.log)

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -73,7 +74,16 @@ func call(
 	if err != nil || resp == nil {
 		return err
 	}
-	return msgpack.Unmarshal(raw, resp)
+	return decode(raw, resp)
+}
+
+// decode checks that a message is complete before it decodes it, because msgpack allocates whatever
+// length an array claims to have.
+func decode(raw []byte, v any) error {
+	if err := msgpack.NewDecoder(bytes.NewReader(raw)).Skip(); err != nil {
+		return err
+	}
+	return msgpack.Unmarshal(raw, v)
 }
 
 // method is the handler of a peer method.
@@ -87,7 +97,7 @@ type method struct {
 func Handle[Q, R any](n *Network, name string, answer func(ctx context.Context, peer string, req *Q) (R, error)) {
 	n.methods[name] = method{answer: func(ctx context.Context, peer string, raw []byte) ([]byte, error) {
 		var req Q
-		if err := msgpack.Unmarshal(raw, &req); err != nil {
+		if err := decode(raw, &req); err != nil {
 			return nil, err
 		}
 		resp, err := answer(ctx, peer, &req)

@@ -12,6 +12,10 @@ type Status struct {
 	// Quiet lists the offsets of subscribed topics that have not been committed since the given
 	// time.
 	Quiet []Commit
+	// Awaited is the member of a reconciling group whose rebalance timeout ends first, or empty. It
+	// must give up partitions or rejoin. DeadlineMs, on the clock of the calls, identifies that wait.
+	Awaited    string
+	DeadlineMs int64
 }
 
 // Commit is a group's committed offset for a partition.
@@ -43,6 +47,15 @@ func (c *Coordinator) Positions() []Position {
 	return out
 }
 
+func (d *draft) awaited() (member string, deadlineMs int64) {
+	for id, m := range d.members {
+		if at := m.rebalance.atMs; at != 0 && (member == "" || at < deadlineMs || at == deadlineMs && id < member) {
+			member, deadlineMs = id, at
+		}
+	}
+	return member, deadlineMs
+}
+
 // Statuses returns the status of all groups with members, sorted by name. quietSinceMs is in Unix
 // milliseconds.
 func (c *Coordinator) Statuses(quietSinceMs int64) []Status {
@@ -53,6 +66,9 @@ func (c *Coordinator) Statuses(quietSinceMs int64) []Status {
 			continue
 		}
 		s := Status{Group: id, State: g.state}
+		if g.consumer != nil && g.state != Stable {
+			s.Awaited, s.DeadlineMs = g.consumer.awaited()
+		}
 		for _, tp := range c.state.Offsets(id) {
 			o, _ := c.state.Offset(id, tp)
 			if o.CommitTimestampMs <= quietSinceMs && g.subscribes(tp.Topic) {

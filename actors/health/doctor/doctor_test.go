@@ -100,6 +100,9 @@ func TestSymptomsAreToldInTime(t *testing.T) {
 		"marker is not taken": {txn(Transaction{ID: "billing", Commit: true}), adminapi.KindHangingTxn, 0, "of billing was committed, but its marker cannot be written to orders-3"},
 		"stable group":        {group(groupfsm.Stable, nil), "", 0, ""},
 		"endless rebalance":   {group(groupfsm.PreparingRebalance, nil), adminapi.KindStalledGroup, time.Minute, "is stuck rebalancing"},
+		"reconciling group":   {group(groupfsm.Reconciling, nil), "", 0, ""},
+		"reconciles, stays":   {group(groupfsm.Reconciling, behind), adminapi.KindStalledGroup, 5 * time.Minute, "stays at 7"},
+		"member holds up":     {Facts{Groups: []Group{{Status: groupfsm.Status{Group: "g", State: groupfsm.Reconciling, Awaited: "m"}}}}, adminapi.KindStalledGroup, time.Minute, "holds up its rebalance"},
 		"group stays":         {group(groupfsm.Stable, behind), adminapi.KindStalledGroup, 5 * time.Minute, "orders-2: its committed offset stays at 7"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -247,4 +250,14 @@ func TestOneCauseIsOneFinding(t *testing.T) {
 	require.Len(t, found, 3)
 	require.Equal(t, "8 shards have no leader: they have no quorum without nodes 2, 3", found[2].Problem)
 	require.Len(t, found[2].Shards, 8)
+}
+
+// Goal: a group that always waits for some member is healthy as long as each wait is short.
+func TestGroupThatKeepsReconcilingIsHealthy(t *testing.T) {
+	t.Parallel()
+	var r Record
+	for second := range int64(600) {
+		s := groupfsm.Status{Group: "g", State: groupfsm.Reconciling, Awaited: "m", DeadlineMs: second / 50}
+		require.Empty(t, r.Examine(&Facts{Now: noon.Add(time.Duration(second) * time.Second), Groups: []Group{{Status: s}}}))
+	}
 }

@@ -187,18 +187,26 @@ func replicas(sh *Shard, names Names) (problem, advice string, away []int32) {
 		"start the node, or check its load and disk; if it is permanently lost, run 'chronik cluster remove' to replace its replicas", away
 }
 
+// judgeGroup judges a classic group by its state, because a rebalance stops it. A large group of the
+// consumer protocol may reconcile all the time, so only its members are judged.
 func judgeGroup(g *Group) (out []symptom) {
 	group := adminapi.Finding{Kind: adminapi.KindStalledGroup, Subject: g.Group, Groups: []string{g.Group}}
-	if g.State != groupfsm.Stable {
+	if g.State == groupfsm.PreparingRebalance || g.State == groupfsm.CompletingRebalance {
 		group.Problem = fmt.Sprintf("group %s is stuck rebalancing: its members receive no records", g.Group)
-		group.Advice = "run 'chronik group describe' and look for members that have stopped polling, or that keep joining and leaving"
+		group.Advice = "run 'chronik why' with the group's id; members may have stopped polling, or keep joining and leaving"
 		return []symptom{{Finding: group, lasts: rebalanceFor, state: "rebalancing"}}
+	}
+	if g.Awaited != "" {
+		one := group
+		one.Problem = fmt.Sprintf("a member of group %s holds up its rebalance: the partitions that must move are not being read", g.Group)
+		one.Advice = "run 'chronik why' with the group's id; the member may have stopped polling"
+		out = append(out, symptom{Finding: one, lasts: rebalanceFor, state: fmt.Sprintf("%s until %d", g.Awaited, g.DeadlineMs)})
 	}
 	for _, c := range g.Behind {
 		one := group
 		one.Subject = fmt.Sprintf("%s on %s-%d", g.Group, c.Topic, c.Partition)
 		one.Problem = fmt.Sprintf("group %s has members but makes no progress in %s-%d: its committed offset stays at %d although there are newer records", g.Group, c.Topic, c.Partition, c.Offset)
-		one.Advice = "find the consumer with 'chronik group describe'; it may be stuck on a record, be paused, or not commit offsets"
+		one.Advice = "run 'chronik why' with the group's id; the consumer may be stuck on a record, be paused, or not commit offsets"
 		one.Topics = topicOf(c.Topic, strconv.Itoa(int(c.Partition)))
 		out = append(out, symptom{Finding: one, lasts: behindFor, state: strconv.FormatInt(c.Offset, 10)})
 	}

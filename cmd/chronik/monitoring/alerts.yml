@@ -208,7 +208,7 @@ groups:
         labels: {severity: yellow}
         annotations:
           summary: "A consumer group coordinated by {{ $labels.instance }} makes no progress"
-          description: "'chronik doctor check' names the group and the partition. Check the group's consumers."
+          description: "'chronik doctor check' names the group, and 'chronik why GROUP' looks for the cause."
       - alert: ChronikDiskFillsUp
         expr: predict_linear(chronik_wal_disk_free_bytes[6h], 86400) < 0
         for: 30m

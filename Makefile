@@ -15,7 +15,7 @@ PREFIX         ?=
 PLATFORMS      ?=
 
 .DEFAULT_GOAL := help
-.PHONY: help build install release run test test-all sim planted race lint fmt generate docs check-generated fuzz-smoke cover bench bench-gate bench-login bench-peers footprint chaos-smoke chaos chaos-planted stability neighbours quotas soak clients groups ci clean
+.PHONY: help build install release run test test-all sim planted race lint fmt generate docs check-generated fuzz-smoke cover bench bench-gate bench-login bench-peers footprint chaos-smoke chaos chaos-planted stability neighbours quotas why soak clients groups ci clean
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  %-16s %s\n", $$1, $$2}'
@@ -111,6 +111,10 @@ neighbours: ## run wasteful clients alongside well-behaved ones for ten minutes
 quotas: ## measure how exactly byte quotas hold for Java, librdkafka and franz-go; takes 2 minutes
 	.ci/clients/run --install java confluent-kafka
 	go test -tags integration -count 1 -v ./bench/quotas -clients $(CURDIR)/.ci/work
+
+why: build ## measure "chronik why" with Java, librdkafka and franz-go; takes 35 minutes
+	.ci/clients/run --install java confluent-kafka
+	go run ./chaos/stuck $(ARGS)
 
 soak: ## run or resume a soak test of HOURS hours (24), reporting every SOAK_REPORT minutes
 	go run ./chaos/soak -for $(or $(HOURS),24)h -report $(SOAK_REPORT)m $(ARGS)

@@ -32,10 +32,15 @@ var (
 	installed = flag.String("clients", ".ci/work", "directory in which .ci/clients/run has installed java and confluent-kafka")
 	libraries = flag.String("libraries", "java,librdkafka,franz-go", "client libraries to use")
 	only      = flag.String("situations", ".", "regular expression for the situations to stage; empty for none")
+	parallel  = flag.Int("parallel", 8, "situations that are staged at a time for each library")
 	churnFor  = flag.Duration("churn", 20*time.Minute, "duration of the healthy churn; 0 for none")
 	seed      = flag.Uint64("seed", 1, "seed of the churn")
 	verbose   = flag.Bool("v", false, "print the diagnosis of every situation")
 )
+
+// operator is the name and the password of the user who requests the diagnoses. The consumers are
+// anonymous.
+const operator = "operator"
 
 // world is a cluster and the commands that start a consumer of each library.
 type world struct {
@@ -102,6 +107,10 @@ func (w *world) start(ctx context.Context) (err error) {
 		return err
 	}
 	w.admin = kadm.NewClient(w.client)
+	created, err := w.admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: operator, Mechanism: kadm.ScramSha256, Iterations: 4096, Password: operator}})
+	if err := errors.Join(err, created.Error()); err != nil {
+		return err
+	}
 	self, err := os.Executable()
 	if err != nil {
 		return err

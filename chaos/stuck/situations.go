@@ -52,11 +52,12 @@ var situations = []struct {
 		s.start(consumer{})
 		s.awaitCommits(53)
 	}},
-	{"topic-not-readable", adminapi.CauseMissingACL, []string{eager}, denied("ANONYMOUS write topic:$")},
-	{"topic-not-visible", adminapi.CauseMissingACL, []string{cooperative, modern}, denied("other read topic:$")},
-	{"group-not-readable", adminapi.CauseMissingACL, []string{modern}, denied("other read group:$")},
+	{"topic-not-readable", adminapi.CauseMissingACL, []string{eager}, denied("operator read topic:$", "ANONYMOUS write topic:$")},
+	{"topic-not-visible", adminapi.CauseMissingACL, []string{cooperative, modern}, denied("operator read topic:$")},
+	{"group-not-readable", adminapi.CauseMissingACL, []string{modern}, denied("operator read group:$")},
 	{"denied-while-running", adminapi.CauseMissingACL, []string{eager}, func(s *stage) {
 		s.chronik("acl add ANONYMOUS all topic:$")
+		s.chronik("acl add operator read topic:$")
 		s.healthy(consumer{})
 		s.steadyTraffic(1)
 		s.chronik("acl add ANONYMOUS read topic:$ --deny")
@@ -134,27 +135,30 @@ func offsetsInTransaction(s *stage) {
 	s.start(consumer{readCommitted: true, client: s.name})
 }
 
-// denied adds an ACL, after which only what it allows is allowed on its resource.
-func denied(acl string) func(*stage) {
+// denied adds ACLs, after which only what they allow is allowed on their resource.
+func denied(acls ...string) func(*stage) {
 	return func(s *stage) {
 		s.produce(s.client, s.spread(3, 10)...)
-		s.chronik("acl add " + acl)
+		for _, acl := range acls {
+			s.chronik("acl add " + acl)
+		}
 		s.start(consumer{client: s.name})
 	}
 }
 
 // pollsTooSlow has two members that need longer for a poll than the group waits. They start in turn,
-// because franz-go notices that only in a rebalance.
+// because franz-go notices that only in a rebalance. The offset between them keeps one from finishing
+// just in time for the other's rebalance.
 func pollsTooSlow(s *stage) {
 	s.healthy(consumer{}).stop()
 	s.produce(s.client, s.spread(100, 10)...)
-	slow := consumer{sync: true, batch: 20, work: time.Second, session: 10 * time.Second, poll: 10 * time.Second}
+	slow := consumer{sync: true, batch: 20, work: 1500 * time.Millisecond, session: 10 * time.Second, poll: 10 * time.Second}
 	s.start(slow)
 	s.await("an owner", func() bool {
 		d, err := s.why()
 		return err == nil && len(d.Partitions) > 0 && d.Partitions[0].Owner != ""
 	})
-	pause(s.ctx, 2*time.Second)
+	pause(s.ctx, 8*time.Second)
 	s.start(slow)
 }
 
@@ -201,23 +205,30 @@ func poisoned(value, instance string) func(*stage) {
 	}
 }
 
-// verdict returns the cause that comes first in the earliest diagnosis with any cause, and 15 s later.
+// verdict returns the cause that comes first in the earliest diagnosis with any cause, and in the
+// first one 15 s later. A request that fails is repeated.
 func (s *stage) verdict() (first, later string, after time.Duration) {
 	began := time.Now()
-	leading := func(limit time.Duration) string {
-		for end := time.Now().Add(limit); time.Now().Before(end) && pause(s.ctx, 3*time.Second); {
-			if d, err := s.why(); err == nil && len(d.Causes) > 0 {
-				if !strings.Contains(fmt.Sprint(d.Causes[0]), s.name) {
-					return d.Causes[0].Kind + " of another group"
-				}
+	leading := func(patient bool) string {
+		for end := time.Now().Add(stepLimit * 2 / 3); time.Now().Before(end) && pause(s.ctx, 3*time.Second); {
+			d, err := s.why()
+			fmt.Fprintf(s.log, "%s why: %+v %v\n", time.Now().Format(time.TimeOnly), d, err)
+			switch {
+			case err != nil:
+			case len(d.Causes) == 0 && !patient:
+				return "none"
+			case len(d.Causes) == 0:
+			case !strings.Contains(fmt.Sprint(d.Causes[0]), s.name):
+				return d.Causes[0].Kind + " of another group"
+			default:
 				return d.Causes[0].Kind
 			}
 		}
 		return "none"
 	}
-	first, after = leading(stepLimit*2/3), time.Since(began).Round(time.Second)
-	pause(s.ctx, 15*time.Second)
-	return first, leading(time.Second), after
+	first, after = leading(true), time.Since(began).Round(time.Second)
+	pause(s.ctx, 12*time.Second)
+	return first, leading(false), after
 }
 
 // stageAll plays the situations concurrently, and counts those whose verdicts are both right.
@@ -227,36 +238,47 @@ func (w *world) stageAll(ctx context.Context) (err error) {
 		return err
 	}
 	var wg sync.WaitGroup
-	names, staged := strings.Split(*libraries, ","), 0
-	right := make([]atomic.Int32, len(names))
+	names := strings.Split(*libraries, ",")
+	staged, right := make([]int, len(names)), make([]atomic.Int32, len(names))
+	for i, library := range names {
+		wg.Go(func() { staged[i] = w.stageWith(ctx, library, selected, &right[i]) })
+	}
+	wg.Wait()
+	for i, library := range names {
+		log.Printf("%s: the right cause came first in %d of %d situations", library, right[i].Load(), staged[i])
+		if 20*int(right[i].Load()) < 19*staged[i] {
+			err = errors.Join(err, fmt.Errorf("%s is below 19 of 20", library))
+		}
+	}
+	return err
+}
+
+// stageWith plays the selected situations with one library, and returns their number.
+func (w *world) stageWith(ctx context.Context, library string, selected *regexp.Regexp, right *atomic.Int32) (staged int) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	slots := make(chan struct{}, max(*parallel, 1))
 	for _, c := range situations {
 		for _, protocol := range c.protocols {
 			if !selected.MatchString(c.name + "-" + protocol) {
 				continue
 			}
 			staged++
-			for i, library := range names {
-				wg.Go(func() {
-					if err := w.run(ctx, library, c.name+"-"+protocol, protocol, func(s *stage) {
-						if c.play(s); s.judge(c.cause) {
-							right[i].Add(1)
-						}
-					}); err != nil {
-						log.Printf("WRONG could not stage %v", err)
+			slots <- struct{}{}
+			wg.Go(func() {
+				defer func() { <-slots }()
+				if err := w.run(ctx, library, c.name+"-"+protocol, protocol, func(s *stage) {
+					if c.play(s); s.judge(c.cause) {
+						right.Add(1)
 					}
-				})
-			}
-			pause(ctx, 2*time.Second) // spreads the starts of the JVMs
+				}); err != nil {
+					log.Printf("WRONG could not stage %v", err)
+				}
+			})
+			pause(ctx, 2*time.Second) // spreads the starts of the processes
 		}
 	}
-	wg.Wait()
-	for i, library := range names {
-		log.Printf("%s: the right cause came first in %d of %d situations", library, right[i].Load(), staged)
-		if 20*int(right[i].Load()) < 19*staged {
-			err = errors.Join(err, fmt.Errorf("%s is below 19 of 20", library))
-		}
-	}
-	return err
+	return staged
 }
 
 func (s *stage) judge(cause string) bool {

@@ -207,6 +207,7 @@ func (s *stage) why() (*adminapi.GroupDiagnosis, error) {
 	if err != nil {
 		return nil, err
 	}
+	req.SetBasicAuth(operator, operator)
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return nil, err
@@ -224,7 +225,9 @@ func (s *stage) why() (*adminapi.GroupDiagnosis, error) {
 func (s *stage) report() string {
 	var all []byte
 	for _, command := range [][]string{{"why"}, {"group", "history"}} {
-		out, _ := exec.CommandContext(s.ctx, *binary, append(command, s.name, "--admin", s.admins[0])...).CombinedOutput()
+		cmd := exec.CommandContext(s.ctx, *binary, append(command, s.name, "--admin", s.admins[0], "--admin-plaintext", "--sasl-user", operator)...)
+		cmd.Env = append(os.Environ(), "CHRONIK_SASL_PASSWORD="+operator)
+		out, _ := cmd.CombinedOutput()
 		all = append(all, out...)
 	}
 	return string(all)

@@ -3,6 +3,7 @@ import java.util.*;
 import java.util.concurrent.*;
 import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.errors.UnreleasedInstanceIdException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
 /** A Java consumer. consumer.go describes the arguments. It stops when its input is closed. */
@@ -54,6 +55,7 @@ public class Member {
             } catch (KafkaException e) {
                 System.err.println(e);
                 Thread.sleep(1000);
+                if (e instanceof UnreleasedInstanceIdException) return; // fatal until the previous session ends
             }
         }
     }

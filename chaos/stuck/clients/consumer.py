@@ -4,7 +4,7 @@ import sys
 import threading
 import time
 
-from confluent_kafka import Consumer, KafkaException
+from confluent_kafka import Consumer, KafkaError, KafkaException
 
 arg = dict(a.split("=", 1) for a in sys.argv[1:])
 auto = arg["commit"] == "auto"
@@ -32,6 +32,9 @@ def consume(consumer):
             if m.error():
                 print(m.error(), file=sys.stderr)
                 time.sleep(1)
+                # librdkafka does not recover from an instance id that is still in use, or from a failed OffsetFetch.
+                if m.error().fatal() or m.error().code() == KafkaError._FATAL or "committed offsets" in m.error().str():
+                    return
         for m in records:
             if m.value() == b"crash":
                 os._exit(1)

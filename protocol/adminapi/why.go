@@ -27,11 +27,14 @@ const (
 
 // GroupSummary describes a consumer group as its coordinator sees it.
 type GroupSummary struct {
+	// Group is the group id.
 	Group string `json:"group"`
 	// Type is classic or consumer, and empty if the group does not exist.
-	Type    string `json:"type"`
-	State   string `json:"state"`
-	Members int    `json:"members"`
+	Type string `json:"type"`
+	// State is Kafka's name of the group's state, such as Stable or Empty.
+	State string `json:"state"`
+	// Members is the number of members.
+	Members int `json:"members"`
 	// Coordinator is the broker id of the group's coordinator.
 	Coordinator int32 `json:"coordinator"`
 	// WatchedSince is when that node became the coordinator. Earlier changes are unknown.
@@ -41,7 +44,8 @@ type GroupSummary struct {
 // GroupDiagnosis explains why a consumer group makes no progress.
 type GroupDiagnosis struct {
 	GroupSummary
-	// Lag is the number of offsets between the committed offsets and the ends of their partitions.
+	// Lag is the number of offsets between the committed offsets and the ends of their partitions, in
+	// the topics that the caller may describe.
 	Lag int64 `json:"lag"`
 	// Causes has the most likely cause first. It is empty for a healthy group.
 	Causes []Cause `json:"causes"`
@@ -57,21 +61,27 @@ type Cause struct {
 	// no-owner or hot-key.
 	Kind string `json:"kind"`
 	// Certainty is proven, sampled or suspected.
-	Certainty string   `json:"certainty"`
-	Summary   string   `json:"summary"`
-	Evidence  []string `json:"evidence"`
-	NextStep  string   `json:"next_step"`
+	Certainty string `json:"certainty"`
+	// Summary is the cause in one sentence.
+	Summary string `json:"summary"`
+	// Evidence lists the observations that show the cause.
+	Evidence []string `json:"evidence"`
+	// NextStep is what to do, often with a command.
+	NextStep string `json:"next_step"`
 	// Topics lists up to 100 affected partitions.
 	Topics []TopicPartitions `json:"topics"`
 }
 
 // GroupPartition is the progress of a group in one partition.
 type GroupPartition struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
+	// Topic is the topic's name.
+	Topic string `json:"topic"`
+	// Partition is the partition's number.
+	Partition int32 `json:"partition"`
 	// Committed is null if the group has not committed an offset.
 	Committed *int64 `json:"committed"`
-	End       int64  `json:"end"`
+	// End is the high watermark.
+	End int64 `json:"end"`
 	// Lag counts from the log start if there is no committed offset.
 	Lag int64 `json:"lag"`
 	// StalledSeconds is how long records have waited without the committed offset advancing.
@@ -89,6 +99,7 @@ type GroupHistory struct {
 
 // GroupChange is one change to a consumer group.
 type GroupChange struct {
+	// Time is when the coordinator decided the change.
 	Time time.Time `json:"time"`
 	// Reason is join, rejoin, leave, session timeout, rebalance timeout, subscription, topics changed,
 	// removed by admin or migration.
@@ -96,10 +107,13 @@ type GroupChange struct {
 	// Detail is the reason that the client gave, or the direction of a migration.
 	Detail string `json:"detail"`
 	// Member is empty if no member caused the change.
-	Member     string `json:"member"`
+	Member string `json:"member"`
+	// InstanceID is the group.instance.id of a static member.
 	InstanceID string `json:"instance_id"`
-	ClientID   string `json:"client_id"`
-	Host       string `json:"host"`
+	// ClientID is the member's client.id.
+	ClientID string `json:"client_id"`
+	// Host is the member's IP address.
+	Host string `json:"host"`
 	// Epoch is the generation or group epoch before the change.
 	Epoch int32 `json:"epoch"`
 	// Owned lists up to 256 partitions that the member owned before the change.

@@ -35,6 +35,9 @@ func (a *analysis) missingACL() *cause {
 				kind: adminapi.CauseMissingACL, parts: parts, summary: fmt.Sprintf("User:%s may not read %s %s", user, kind, name),
 				next: "if it should have access, run: chronik acl add " + rule,
 			}
+			if !a.known[d.Client] && (d.Type == kmsg.ACLResourceTypeTopic || d.Operation != kmsg.ACLOperationRead) {
+				c.certainty = adminapi.Suspected // a tool that describes the group is denied in the same way
+			}
 			if d.ByDenyACL {
 				c.next = "a deny ACL applies; to find it, run: chronik acl explain " + rule + " --host " + arg(d.Client.Host)
 			}
@@ -43,7 +46,7 @@ func (a *analysis) missingACL() *cause {
 		c.add("%s", text)
 	}
 	if c == nil && a.g.Type == "" {
-		return a.deniedBeforeJoining()
+		a.noteStrangers()
 	}
 	return c
 }
@@ -66,22 +69,14 @@ func (v Viewer) denial(d *Denial) string {
 		strings.ToLower(d.Type.String()), v.name(d.Type, d.Name), count(d.Count, "time"), round(millis(d.AgeMs)), d.API)
 }
 
-// deniedBeforeJoining lists the clients that may be the consumers of a group that does not exist.
-// franz-go names its group to no broker until it may describe a topic.
-func (a *analysis) deniedBeforeJoining() *cause {
-	c := &cause{
-		kind: adminapi.CauseMissingACL, certainty: adminapi.Suspected, summary: "no consumer has joined, and some clients may not describe their topics",
-		next: "check the group id; if one of these clients is the group's consumer, run: chronik acl add USER read topic:TOPIC",
-	}
+// noteStrangers notes the clients that keep being denied a topic's metadata. Nothing links them to a
+// group that does not exist, but franz-go names its group to no broker until it may describe a topic.
+func (a *analysis) noteStrangers() {
 	for _, d := range a.denials() {
-		if d.API == kmsg.Metadata.Name() && millis(d.AgeMs) < longPatience && !a.hidesTopic(d.Name) {
-			c.add("%s", a.denial(d))
+		if d.API == kmsg.Metadata.Name() && d.Count > 1 && millis(d.AgeMs) < longPatience && !a.hidesTopic(d.Name) {
+			a.note("%s", a.denial(d))
 		}
 	}
-	if len(c.evidence) == 0 {
-		return nil
-	}
-	return c
 }
 
 // concernsGroup reports whether a denial is of the group, or of a topic that its consumers want.
@@ -93,7 +88,15 @@ func (a *analysis) concernsGroup(d *Denial, topics []string) bool {
 		return a.present[d.Client] && slices.Contains(topics, d.Name)
 	}
 	// A consumer that may not describe its topic may never get as far as joining.
-	return (a.known[d.Client] || slices.Contains(a.Seekers, d.Client)) && (len(topics) == 0 || slices.Contains(topics, d.Name))
+	linked := a.known[d.Client] || slices.Contains(a.Seekers, d.Client) || millis(d.AgeMs) < longPatience && isNamedAfter(d.Client.ID, a.g.Group)
+	return linked && (len(topics) == 0 || slices.Contains(topics, d.Name))
+}
+
+// isNamedAfter reports whether a client id is a group's id, optionally numbered as in billing-2 or
+// Java's default, consumer-billing-2.
+func isNamedAfter(clientID, group string) bool {
+	name, numbered := strings.CutSuffix(strings.TrimRight(clientID, "0123456789"), "-")
+	return clientID == group || numbered && (name == group || name == "consumer-"+group)
 }
 
 // isBlockedBy reports whether a denial explains a lack of progress in the partitions. It does not if
@@ -142,7 +145,8 @@ func (a *analysis) quota() *cause {
 		if c == nil {
 			c = &cause{
 				kind: adminapi.CauseQuota, parts: parts, summary: fmt.Sprintf("the quota %s throttles client %q", t.Key, t.ClientID),
-				next: "raise the quota with 'chronik quota set', or give the consumer a quota of its own",
+				next: fmt.Sprintf("raise the quota with 'chronik quota set', or give the consumer its own; to see which quotas apply, run: chronik quota explain --user %s --client-id %s",
+					arg(a.principal(t.User)), arg(t.ClientID)),
 			}
 			c.add("%s", parts[0].stall())
 		}

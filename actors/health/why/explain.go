@@ -59,8 +59,8 @@ func (a *analysis) noteOn(p *progress, format string, args ...any) {
 	}
 }
 
-// Explain returns the causes that the facts show, the most likely one first. The viewer changes only
-// which details appear, so that a group with a problem never looks healthy.
+// Explain returns the causes that the facts show, the most likely one first. Of a cause in a hidden
+// topic the viewer sees only the kind, so that a group with a problem never looks healthy.
 func Explain(f *Facts, v Viewer) *adminapi.GroupDiagnosis {
 	a := analyze(f, v)
 	out := &adminapi.GroupDiagnosis{GroupSummary: summarize(f), Causes: []adminapi.Cause{}, Partitions: []adminapi.GroupPartition{}}
@@ -76,7 +76,7 @@ func Explain(f *Facts, v Viewer) *adminapi.GroupDiagnosis {
 		a.note("a node has no memory left to note fetches, so an open transaction or a poison record may be missed")
 	}
 	out.Notes = append(append([]string{}, a.notes...), f.Gaps...)
-	lagging := a.where(func(p *progress) bool { return p.lag() > 0 })
+	lagging := a.where(func(p *progress) bool { return p.lag() > 0 && !a.hidesTopic(p.Topic) })
 	slices.SortStableFunc(lagging, func(p, q *progress) int {
 		return cmp.Or(cmp.Compare(q.waited()/patience, p.waited()/patience), cmp.Compare(q.lag(), p.lag()))
 	})
@@ -88,7 +88,7 @@ func Explain(f *Facts, v Viewer) *adminapi.GroupDiagnosis {
 		if p.owner != nil {
 			row.Owner = p.owner.ID
 		}
-		if len(out.Partitions) < partitionsMax && !a.hidesTopic(p.Topic) {
+		if len(out.Partitions) < partitionsMax {
 			out.Partitions = append(out.Partitions, row)
 		}
 	}
@@ -97,7 +97,7 @@ func Explain(f *Facts, v Viewer) *adminapi.GroupDiagnosis {
 
 func (a *analysis) publish(c *cause) adminapi.Cause {
 	if c.hidden || slices.ContainsFunc(c.parts, func(p *progress) bool { return a.hidesTopic(p.Topic) }) {
-		c.summary, c.evidence = "the cause concerns a topic that an ACL hides from you", []string{}
+		c.summary, c.evidence = "the cause concerns a topic that you may not describe", []string{}
 		c.next = "repeat the command as a user who may describe all of the group's topics"
 	}
 	if more := len(c.evidence) - evidenceMax; more > 1 {
@@ -120,12 +120,18 @@ func (a *analysis) noteSymptoms() {
 	if len(a.g.Members) == 0 && a.g.Type != "" {
 		a.note("the group has had no members for at least %v", round(a.watched(a.g.StateSinceMs)))
 	}
-	for _, p := range a.where(func(p *progress) bool { return p.committed && p.isStalled() }) {
+	stalled := a.where(func(p *progress) bool { return p.committed && p.isStalled() })
+	if watched := a.watched(0); len(stalled) > 0 && watched < 2*longPatience {
+		a.note("the coordinator changed %v ago and knows nothing of earlier rebalances; repeat the command in a minute", round(watched))
+	}
+	for _, p := range stalled {
 		switch m := p.owner; {
 		case m == nil:
 			a.noteOn(p, "%s", p.stall())
 		case a.watched(m.HeardMs) >= patience/2:
 			a.noteOn(p, "%s; its owner %s has sent no heartbeat for %v and is removed after %v", p.stall(), member(m), round(a.watched(m.HeardMs)), millis(int64(m.SessionTimeoutMs)))
+		case len(p.ownersFetches()) == 0 && !a.Incomplete && len(a.Gaps) == 0:
+			a.noteOn(p, "%s; its owner %s sends heartbeats, but does not fetch the partition: check its log for errors", p.stall(), member(m))
 		default:
 			a.noteOn(p, "%s; its owner %s sends heartbeats, but may be stuck, paused or not committing", p.stall(), member(m))
 		}
@@ -143,10 +149,11 @@ func summarize(f *Facts) adminapi.GroupSummary {
 // History returns the recent changes of a group. It uses only Group and Coordinator of the facts.
 func History(f *Facts, v Viewer) *adminapi.GroupHistory {
 	out := &adminapi.GroupHistory{GroupSummary: summarize(f), Changes: []adminapi.GroupChange{}}
+	topics := usedTopics(&f.Group, true)
 	for i := range f.Group.History {
 		c := &f.Group.History[i]
 		change := adminapi.GroupChange{
-			Time: time.UnixMilli(c.AtMs).UTC(), Reason: string(c.Reason), Detail: v.detail(c.Detail), Epoch: c.Epoch, Owned: v.byTopic(c.Owned),
+			Time: time.UnixMilli(c.AtMs).UTC(), Reason: string(c.Reason), Detail: v.detail(c.Detail, topics), Epoch: c.Epoch, Owned: v.byTopic(c.Owned),
 			Member: c.Member, InstanceID: c.InstanceID, ClientID: c.ClientID, Host: ClientOf("", c.ClientHost).Host,
 		}
 		if c.RebalanceMs >= 0 {

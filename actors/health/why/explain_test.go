@@ -17,7 +17,7 @@ const nowMs = 1_800_000_000_000
 var (
 	app      = Client{"app", "10.0.0.1"}
 	everyone = Viewer{
-		Hidden: func(kmsg.ACLResourceType, string) bool { return false },
+		Denied: func(kmsg.ACLResourceType, string) bool { return false },
 		May:    func(kmsg.ACLOperation, kmsg.ACLResourceType, string) bool { return true },
 	}
 )
@@ -89,6 +89,13 @@ func (s *scene) denied(c Client, kind kmsg.ACLResourceType, name string) *scene 
 	return s
 }
 
+// missing replaces the group with one that does not exist, and denies a client a topic's metadata.
+func (s *scene) missing(c Client) *scene {
+	*s = scene{Facts{Group: groupfsm.Inspection{Group: "billing"}}}
+	s.denied(c, aTopic, "orders").Denials[0].API = "Metadata"
+	return s
+}
+
 func (s *scene) throttled(user string, share float64) *scene {
 	s.Throttles = append(s.Throttles, Throttle{ClientID: app.ID, User: user, Key: "consumer_byte_rate", Entity: "user=" + user, Limit: 1024, Share: share})
 	return s.reads(1, 1, true)
@@ -126,6 +133,8 @@ var scenes = map[string]map[string]func(*scene){
 		"only a marker was deleted":       func(s *scene) { s.Partitions[0].Log.Start = 101 },
 		"deleted after it was read":       func(s *scene) { s.stalls(1, 3).reads(1, 1, true).Partitions[0].Log.Start = 110 },
 		"a stranger is denied":            func(s *scene) { s.denied(Client{"x", "10.0.0.9"}, aGroup, "billing") },
+		"no group, a stranger is denied":  func(s *scene) { s.missing(app) },
+		"no group, a similar client id":   func(s *scene) { s.missing(Client{ID: "billing-export"}) },
 		"denied another topic":            func(s *scene) { s.stalls(4, 40).denied(app, aTopic, "other") },
 		"advances in spite of a denial":   func(s *scene) { s.denied(app, aTopic, "orders") },
 		"throttled, but keeps up":         func(s *scene) { s.lags(4, 5, 2).throttled("alice", 0.9) },
@@ -136,20 +145,22 @@ var scenes = map[string]map[string]func(*scene){
 		"losses before any fetch":         func(s *scene) { s.stalls(4, 50).changes(leave, 9, 7, 5).reads(1, 1, false) },
 		"one crash, shared client id":     func(s *scene) { s.stalls(4, 50).changes(timeout, 3).reads(5, 1, false) },
 		"a storm that has ended":          func(s *scene) { s.stalls(4, 900).changes(leave, 800, 770, 740, 710) },
-		"the only member restarts":        func(s *scene) { s.stalls(4, 50).empty(50) },
+		"the only member restarts":        func(s *scene) { s.stalls(4, 90).changes(timeout, 50).empty(50) },
 		"no members and nothing to read":  func(s *scene) { s.empty(900) },
 		"crashed within its session":      func(s *scene) { s.stalls(4, 48).member().HeardMs = ago(44) },
 		"a static member restarts":        func(s *scene) { m := s.stalls(4, 48).member(); m.State, m.SinceMs = groupfsm.MemberAway, ago(44) },
 		"crash between cooperative steps": func(s *scene) { s.stalls(4, 48).member().Owned, s.Group.StateSinceMs = nil, ago(44) },
 		"new coordinator":                 func(s *scene) { s.stalls(4, 600).empty(600).Group.WatchedSinceMs = ago(5) },
+		"restart during a failover":       func(s *scene) { s.stalls(4, 50).empty(12).Group.WatchedSinceMs = ago(12) },
 		"skew with many keys":             func(s *scene) { s.lags(1, 90, 2).keyed(10) },
 		"skew with rare commits":          func(s *scene) { s.lags(1, 55, 50).keyed(800) },
 		"skew after a crash":              func(s *scene) { s.lags(1, 50, 1).keyed(800).changes(timeout, 5) },
 		"skew at a stuck consumer":        func(s *scene) { s.lags(1, 300, 200).keyed(800) },
 	},
 	adminapi.CauseOpenTransaction: {
-		"blocks a partition": func(s *scene) { s.transaction(40, true) },
-		"holds the offsets":  func(s *scene) { s.stalls(1, 90).Group.Offsets[0].Pending = true },
+		"blocks a partition":                func(s *scene) { s.transaction(40, true) },
+		"holds the offsets, a node is down": func(s *scene) { s.stalls(1, 90).Group.Offsets[0].Pending, s.Gaps = true, []string{"node 3"} },
+		"holds the offsets":                 func(s *scene) { s.stalls(1, 90).Group.Offsets[0].Pending = true },
 	},
 	adminapi.CauseRetention: {
 		"stopped group":      func(s *scene) { s.stalls(4, 600).empty(600).Partitions[0].Log.Start = 500 },
@@ -159,8 +170,8 @@ var scenes = map[string]map[string]func(*scene){
 	adminapi.CauseMissingACL: {
 		"topic":            func(s *scene) { s.stalls(4, 25).denied(app, aTopic, "orders") },
 		"group":            func(s *scene) { s.stalls(4, 600).empty(600).denied(app, aGroup, "billing") },
-		"before it seeks":  func(s *scene) { *s = scene{}; s.denied(app, aTopic, "audit").Denials[0].API = "Metadata" },
-		"before it exists": func(s *scene) { *s = scene{}; s.denied(app, aTopic, "orders").Seekers = []Client{app} },
+		"before it seeks":  func(s *scene) { s.missing(Client{ID: "billing-2"}) },
+		"before it exists": func(s *scene) { s.missing(app).Seekers = []Client{app} },
 	},
 	adminapi.CauseQuota: {
 		"also leaves a skew": func(s *scene) { s.lags(1, 90, 2).keyed(800).throttled("alice", 0.9) },
@@ -183,11 +194,12 @@ var scenes = map[string]map[string]func(*scene){
 		"consumer protocol": func(s *scene) { s.stalls(4, 70).changes(timeout, 65, 45, 25, 5).Group.Type = "consumer" },
 	},
 	adminapi.CauseNoOwner: {
-		"no members":  func(s *scene) { s.stalls(4, 70).empty(70) },
-		"unassigned":  func(s *scene) { s.stalls(1, 70).member().Owned = s.member().Owned[1:] },
-		"static left": func(s *scene) { s.stalls(4, 70).member().State = groupfsm.MemberAway },
-		"silent":      func(s *scene) { m := s.stalls(4, 70).member(); m.HeardMs, m.SessionTimeoutMs = ago(70), 600_000 },
-		"revoking":    func(s *scene) { s.stalls(4, 70).member().State = groupfsm.MemberRevoking },
+		"no members":                  func(s *scene) { s.stalls(4, 70).empty(70) },
+		"no members since a failover": func(s *scene) { s.stalls(4, 600).empty(12).Group.WatchedSinceMs = ago(12) },
+		"unassigned":                  func(s *scene) { s.stalls(1, 70).member().Owned = s.member().Owned[1:] },
+		"static left":                 func(s *scene) { s.stalls(4, 70).member().State = groupfsm.MemberAway },
+		"silent":                      func(s *scene) { m := s.stalls(4, 70).member(); m.HeardMs, m.SessionTimeoutMs = ago(70), 600_000 },
+		"revoking":                    func(s *scene) { s.stalls(4, 70).member().State = groupfsm.MemberRevoking },
 	},
 	adminapi.CauseHotKey: {
 		"one key": func(s *scene) { s.lags(1, 90, 2).keyed(800) },
@@ -233,9 +245,10 @@ func TestFirstCause(t *testing.T) {
 // Goal: a caller who may see nothing gets the same causes, without names, offsets, users or keys.
 func TestViewerSeesOnlyWhatIsAllowed(t *testing.T) {
 	t.Parallel()
-	never := func(kmsg.ACLOperation, kmsg.ACLResourceType, string) bool { return false }
 	hiding := func(hidden string) Viewer {
-		return Viewer{May: never, Hidden: func(_ kmsg.ACLResourceType, name string) bool { return name == hidden }}
+		return Viewer{Denied: everyone.Denied, May: func(op kmsg.ACLOperation, _ kmsg.ACLResourceType, name string) bool {
+			return op == kmsg.ACLOperationDescribe && name != hidden
+		}}
 	}
 	eachScene(func(_, name string, s *scene) {
 		for i := range s.Group.History {
@@ -243,10 +256,32 @@ func TestViewerSeesOnlyWhatIsAllowed(t *testing.T) {
 		}
 		d := Explain(&s.Facts, hiding("orders"))
 		require.Equal(t, kinds(Explain(&s.Facts, everyone)), kinds(d), name)
-		require.NotRegexp(t, `orders|offset \d|customer`, asJSON(t, d)+asJSON(t, History(&s.Facts, hiding("orders"))), name)
+		require.NotRegexp(t, `orders|offset \d|customer|"lag":[1-9]`, asJSON(t, d)+asJSON(t, History(&s.Facts, hiding("orders"))), name)
 		require.NotRegexp(t, `payments|alice|customer|1024`, asJSON(t, Explain(&s.Facts, hiding("payments"))), name)
 	})
 	require.Contains(t, Explain(&newScene().lags(1, 90, 2).keyed(800).Facts, everyone).Causes[0].Summary, `"customer-7"`)
+	denying := Viewer{May: everyone.May, Denied: func(_ kmsg.ACLResourceType, name string) bool { return name == "former" }}
+	require.Equal(t, hiddenName, denying.detail("unsubscribed from former", nil))
+	require.Equal(t, "closing", hiding("closing").detail("closing", nil), "not every word is a topic")
+}
+
+func TestNotesDescribeAStallWithoutCause(t *testing.T) {
+	t.Parallel()
+	s := newScene().stalls(1, 600)
+	require.Contains(t, Explain(&s.Facts, everyone).Notes[0], "does not fetch")
+	require.Contains(t, Explain(&s.reads(1, 1, true).Facts, everyone).Notes[0], "may be stuck")
+	s.Group.WatchedSinceMs = ago(7)
+	require.Contains(t, Explain(&s.Facts, everyone).Notes[0], "the coordinator changed 7s ago")
+}
+
+// Goal: a denied client that nothing links to a missing group is a hint, if it keeps trying.
+func TestStrangersAreOnlyNoted(t *testing.T) {
+	t.Parallel()
+	s := newScene().missing(app)
+	require.Contains(t, Explain(&s.Facts, everyone).Notes[0], `client "app"`)
+	s.Denials[0].Count = 1
+	require.Empty(t, Explain(&s.Facts, everyone).Notes)
+	require.Equal(t, adminapi.Suspected, Explain(&s.missing(Client{ID: "billing"}).Facts, everyone).Causes[0].Certainty)
 }
 
 // Goal: however many members come and go, and whichever fetches share their client id, one wait for a

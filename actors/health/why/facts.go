@@ -161,13 +161,18 @@ type Throttle struct {
 // Topics returns the topics that a group reads, sorted: the members' subscriptions, or without
 // members, those with offsets or former owners.
 func Topics(g *groupfsm.Inspection) []string {
+	return slices.Sorted(maps.Keys(usedTopics(g, len(g.Members) == 0)))
+}
+
+// usedTopics returns the members' subscriptions, and optionally the topics with offsets or former owners.
+func usedTopics(g *groupfsm.Inspection, former bool) map[string]bool {
 	names := make(map[string]bool)
 	for i := range g.Members {
 		for _, t := range g.Members[i].Topics {
 			names[t] = true
 		}
 	}
-	if len(g.Members) == 0 {
+	if former {
 		for _, o := range g.Offsets {
 			names[o.Topic] = true
 		}
@@ -177,7 +182,7 @@ func Topics(g *groupfsm.Inspection) []string {
 			}
 		}
 	}
-	return slices.Sorted(maps.Keys(names))
+	return names
 }
 
 // Clients returns the clients of a group's present and former members.

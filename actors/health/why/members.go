@@ -218,7 +218,9 @@ func stormAdvice(reason groupfsm.Reason) string {
 // noMembers reports an empty group with records to read, unless consumers read without joining.
 func (a *analysis) noMembers() *cause {
 	parts, empty := a.where((*progress).isStalled), a.watched(a.g.StateSinceMs)
-	if len(a.g.Members) > 0 || len(parts) == 0 || empty < longPatience || slices.ContainsFunc(a.parts, func(p *progress) bool {
+	// A new coordinator that has seen no member waits only as long as consumers need to find it.
+	inherited := len(a.g.History) == 0 && empty >= patience/3 && slices.ContainsFunc(parts, func(p *progress) bool { return p.waited() >= longPatience })
+	if len(a.g.Members) > 0 || len(parts) == 0 || empty < longPatience && !inherited || slices.ContainsFunc(a.parts, func(p *progress) bool {
 		return p.isAdvancing() || a.onlyStoresOffsets() && len(p.fetches) > 0
 	}) {
 		return nil

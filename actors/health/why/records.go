@@ -115,7 +115,7 @@ func (a *analysis) pendingOffsets() *cause {
 		return p.pending && p.waited() >= longPatience && p.owner != nil && p.owner.State == groupfsm.MemberStable &&
 			a.watched(p.owner.SinceMs) >= patience && a.watched(p.owner.HeardMs) < patience/2 && len(p.ownersFetches()) == 0
 	})
-	if len(parts) == 0 || a.Incomplete || len(a.Gaps) > 0 {
+	if len(parts) == 0 || a.Incomplete {
 		return nil
 	}
 	c := &cause{

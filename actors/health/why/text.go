@@ -15,8 +15,8 @@ import (
 
 // Viewer decides which names the caller sees.
 type Viewer struct {
-	// Hidden reports whether the name of a topic or a transactional id is withheld.
-	Hidden func(kind kmsg.ACLResourceType, name string) bool
+	// Denied reports whether a deny ACL hides a name. Unlike May, it is false for an ordinary word.
+	Denied func(kind kmsg.ACLResourceType, name string) bool
 	// May reports whether the caller has a permission.
 	May func(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool
 }
@@ -24,13 +24,15 @@ type Viewer struct {
 const hiddenName = "(hidden)"
 
 func (v Viewer) name(kind kmsg.ACLResourceType, name string) string {
-	if v.Hidden(kind, name) {
+	if !v.May(kmsg.ACLOperationDescribe, kind, name) {
 		return hiddenName
 	}
 	return name
 }
 
-func (v Viewer) hidesTopic(name string) bool { return v.Hidden(kmsg.ACLResourceTypeTopic, name) }
+func (v Viewer) hidesTopic(name string) bool {
+	return !v.May(kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, name)
+}
 
 // principal returns a principal or a quota's entity to a caller who may change ACLs or list quotas.
 func (v Viewer) principal(name string) string {
@@ -45,11 +47,14 @@ func (v Viewer) principal(name string) string {
 var topicName = regexp.MustCompile(`[\w.-]+`)
 
 // detail returns a client's reason for a change, unless it names a hidden topic or one of its
-// partitions.
-func (v Viewer) detail(s string) string {
+// partitions. topics are the names that the group is known to have used.
+func (v Viewer) detail(s string, topics map[string]bool) string {
+	hides := func(name string) bool {
+		return topics[name] && v.hidesTopic(name) || v.Denied(kmsg.ACLResourceTypeTopic, name)
+	}
 	for _, word := range topicName.FindAllString(s, -1) {
 		trimmed := strings.TrimRight(word, ".")
-		if v.hidesTopic(word) || v.hidesTopic(trimmed) || v.hidesTopic(strings.TrimSuffix(strings.TrimRight(trimmed, "0123456789"), "-")) {
+		if hides(word) || hides(trimmed) || hides(strings.TrimSuffix(strings.TrimRight(trimmed, "0123456789"), "-")) {
 			return hiddenName
 		}
 	}
@@ -97,7 +102,7 @@ func (a *analysis) change(c *groupfsm.Change) string {
 		s += " of " + ClientOf(c.ClientID, c.ClientHost).String()
 	}
 	if c.Detail != "" {
-		s += fmt.Sprintf(" (%q)", a.detail(c.Detail))
+		s += fmt.Sprintf(" (%q)", a.detail(c.Detail, usedTopics(a.g, true)))
 	}
 	return s
 }

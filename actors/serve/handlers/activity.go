@@ -10,6 +10,7 @@ import (
 	"chronik/actors/health/why"
 	"chronik/actors/serve/notes"
 	"chronik/cluster/authz"
+	"chronik/cluster/quota"
 	"chronik/protocol"
 	"chronik/wal/partlog"
 )
@@ -32,6 +33,7 @@ func (h *Handler) Activity(q *why.Query) (out why.Activity) {
 			out.Seekers = append(out.Seekers, l.Client)
 		}
 	}
+	out.Throttles = h.throttles(q)
 	authorizer, rules := h.authorizer(), h.opts.Metadata.Image().ACLs()
 	for _, d := range h.activity.denials.Recent(now) {
 		client := authz.Client{User: d.User}
@@ -39,6 +41,24 @@ func (h *Handler) Activity(q *why.Query) (out why.Activity) {
 		if (d.Type == aTopic || d.Name == q.Group) && !authorizer.Allowed(rules, client, d.Type, d.Name).Has(d.Operation) {
 			d.ByDenyACL = authorizer.Denies(rules, client, d.Operation, d.Type, d.Name)
 			out.Denials = append(out.Denials, d)
+		}
+	}
+	return out
+}
+
+// throttles returns the throttling of a query's clients by the quotas that slow a consumer.
+func (h *Handler) throttles(q *why.Query) (out []why.Throttle) {
+	if h.opts.Quotas == nil {
+		return nil
+	}
+	ids := make(map[string]bool)
+	for _, c := range q.Clients {
+		ids[c.ID] = true
+	}
+	for _, t := range h.opts.Quotas.Throttled() {
+		id := why.ClientOf(t.ClientID, "").ID
+		if (t.Key == quota.ConsumerByteRate || t.Key == quota.RequestPercentage) && (len(ids) == 0 || ids[id]) {
+			out = append(out, why.Throttle{ClientID: id, User: t.User, Key: t.Key.String(), Entity: t.Entity.String(), Limit: t.Limit, Share: t.Share})
 		}
 	}
 	return out

@@ -80,13 +80,23 @@ func (h *Handler) hasACLs() bool { return h.authorizer() != nil }
 func (h *Handler) needsACLs(c *conn.Conn) bool { return h.authorizerOf(c) != nil }
 
 func (h *Handler) permissionsOf(r *conn.Request) permissions {
+	a := h.producerPermissionsOf(r)
+	if !a.unrestricted {
+		a.clientID = string(r.Header.ClientID)
+	}
+	return a
+}
+
+// producerPermissionsOf omits the client id, which costs an allocation and only explains the denials
+// of consumers.
+func (h *Handler) producerPermissionsOf(r *conn.Request) permissions {
 	a := h.authorizerOf(r.Conn)
 	if a == nil {
 		return permissions{unrestricted: true}
 	}
 	return permissions{
 		authorizer: a, rules: h.opts.Metadata.Image().ACLs(), client: authz.ClientOf(r.Conn.User(), r.Conn.RemoteAddr()),
-		h: h, conn: r.Conn, api: rows[r.Header.Key], clientID: string(r.Header.ClientID),
+		h: h, conn: r.Conn, api: rows[r.Header.Key],
 	}
 }
 

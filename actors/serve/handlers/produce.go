@@ -132,7 +132,7 @@ func (c *produceCall) mayTransact() bool {
 	for i := range c.req.Topics {
 		for j := range c.req.Topics[i].Partitions {
 			if b := batch.Batch(c.req.Topics[i].Partitions[j].Records); len(b) >= batch.HeaderSize && b.IsTransactional() {
-				a := c.h.permissionsOf(c.r)
+				a := c.h.producerPermissionsOf(c.r)
 				return c.req.TransactionalID != nil && a.may(toWrite, aTransaction, string(c.req.TransactionalID))
 			}
 		}

@@ -4,6 +4,7 @@ package notes
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,7 @@ const (
 // goroutine-safe.
 type Fetches struct {
 	count atomic.Int64
+	swept atomic.Int64 // Unix time of the last sweep
 
 	mu     sync.Mutex // guards open and closed; taken before a Reader's
 	open   map[*Reader]struct{}
@@ -38,7 +40,6 @@ type Reader struct {
 	all    *Fetches
 	client why.Client
 	user   string
-	full   time.Time // when there was last no memory for a note
 
 	mu    sync.Mutex // contended only by a report
 	notes map[uint64]*note
@@ -134,24 +135,32 @@ func (r *Reader) add(partition uint64, now time.Time) *note {
 		r.notes[partition] = new(note)
 		return r.notes[partition]
 	}
-	if now.Sub(r.full) > time.Minute {
-		r.full = now
-		r.expire(now)
+	if last := f.swept.Load(); now.Unix()-last > 60 && f.swept.CompareAndSwap(last, now.Unix()) {
 		r.mu.Unlock()
-		f.mu.Lock()
-		f.evict()
-		f.mu.Unlock()
+		f.sweep(now)
 		r.mu.Lock()
 	}
 	return nil
 }
 
+// sweep frees the notes of closed connections, and the expired notes of idle ones.
+func (f *Fetches) sweep(now time.Time) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.evict()
+	for r := range f.open {
+		r.mu.Lock()
+		r.expire(now)
+		r.mu.Unlock()
+	}
+}
+
 func (r *Reader) expire(now time.Time) {
-	for partition, n := range r.notes {
-		if now.Sub(n.at) > keptFor {
-			delete(r.notes, partition)
-			r.all.count.Add(-1)
-		}
+	before := len(r.notes)
+	maps.DeleteFunc(r.notes, func(_ uint64, n *note) bool { return now.Sub(n.at) > keptFor })
+	if len(r.notes) < before {
+		r.all.count.Add(int64(len(r.notes) - before))
+		r.notes = maps.Collect(maps.All(r.notes)) // a map never shrinks
 	}
 }
 

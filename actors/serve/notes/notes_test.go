@@ -55,8 +55,15 @@ func TestNotesAreBounded(t *testing.T) {
 	}
 	require.Len(t, r.notes, notesMax)
 	require.True(t, report(&f, start).Incomplete)
-	r.Read(notesMax, 0, 10, false, start.Add(2*keptFor))
-	require.Zero(t, f.count.Load(), "expired notes make room")
+	f.Open(t.Context(), app, "").Read(1, 0, 10, false, start.Add(2*keptFor))
+	require.Zero(t, f.count.Load(), "the expired notes of an idle connection make room")
+
+	for range 2 * closedMax {
+		ctx, disconnect := context.WithCancel(t.Context())
+		f.Open(ctx, app, "").Read(1, 0, 10, false, start)
+		disconnect()
+	}
+	require.Eventually(t, func() bool { return f.count.Load() == closedMax }, tier.Timeout, time.Millisecond)
 
 	var ring Accesses
 	for i := range 3 * accessesMax {

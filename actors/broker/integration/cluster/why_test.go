@@ -82,8 +82,40 @@ func TestEveryNodeExplainsAGroup(t *testing.T) {
 	require.Equal(t, "join", h.Changes[len(h.Changes)-1].Reason)
 
 	addACL(kadm.NewACLs().Topics("t").Deny("User:ANONYMOUS"), kadm.OpDescribe)
-	require.NotRegexp(t, `"t"|t-0|topic:t`, await("why", http.StatusOK, "hides from you")+await("history", http.StatusOK))
+	require.NotRegexp(t, `"t"|t-0|topic:t`, await("why", http.StatusOK, "you may not describe")+await("history", http.StatusOK))
 	addACL(kadm.NewACLs().Groups(group).Deny("User:ANONYMOUS"), kadm.OpDescribe)
 	await("why", http.StatusForbidden)
 	await("history", http.StatusForbidden)
+}
+
+// Goal: any group id reaches its group and stays text, and a stopped node only adds a note.
+func TestOddGroupIDsAndAStoppedNode(t *testing.T) {
+	t.Parallel()
+	ctx := brokertest.Context(t)
+	c := brokertest.StartCluster(t, 3)
+	cl := c.Client()
+	brokertest.MustCreateTopic(ctx, t, cl, 1, 3, "t")
+	var offsets kadm.Offsets
+	offsets.AddOffset("t", 0, 0, -1)
+	for _, group := range []string{"g", "/", "/a//b/", ".", "..", "a/why", "%2F?#", "a\x00\n\x1b[2J", "<script>&", "grüße", strings.Repeat("x", 2000)} {
+		require.NoError(t, kadm.NewClient(cl).CommitAllOffsets(ctx, group, offsets))
+		for _, route := range []string{"why", "history"} {
+			var body string
+			brokertest.Eventually(t, func() bool { // leaders may still be moving
+				var status int
+				status, body = brokertest.HTTP(t, c.Nodes[0], http.MethodGet, adminapi.GroupPath(group, route), nil)
+				require.Contains(t, []int{http.StatusOK, http.StatusServiceUnavailable}, status, "%q: %s", group, body)
+				return status == http.StatusOK
+			})
+			var got adminapi.GroupSummary
+			require.NoError(t, json.Unmarshal([]byte(body), &got))
+			require.Equal(t, group, got.Group)
+			require.NotRegexp(t, "[<\x00\x1b]", body)
+		}
+	}
+	c.Stop(2)
+	brokertest.Eventually(t, func() bool {
+		status, body := brokertest.HTTP(t, c.Nodes[0], http.MethodGet, adminapi.GroupPath("g", "why"), nil)
+		return status == http.StatusOK && strings.Contains(body, `"causes":[]`) && strings.Contains(body, "are missing")
+	})
 }

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"net/http"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -18,6 +19,9 @@ func (a api) why(r *http.Request) (*adminapi.GroupDiagnosis, error) {
 	}
 	d := why.Explain(f, viewerOf(r))
 	if d.Type == "" && len(d.Causes) == 0 {
+		if len(d.Notes) > 0 {
+			return nil, adminapi.Refuse("%v. If its consumer is running, consider: %s", noGroup(d.Group), strings.Join(d.Notes, "; "))
+		}
 		return nil, noGroup(d.Group)
 	}
 	return d, nil
@@ -36,8 +40,8 @@ func (a api) groupHistory(r *http.Request) (*adminapi.GroupHistory, error) {
 
 func groupFacts(r *http.Request, gather func(context.Context, string) (*why.Facts, error)) (*why.Facts, error) {
 	group := r.PathValue("group")
-	if hiddenFrom(r).group(group) {
-		return nil, httpapi.Errorf(http.StatusForbidden, "an ACL denies you DESCRIBE on group %q", group)
+	if !httpapi.PermissionsOf(r)(kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, group) {
+		return nil, httpapi.Errorf(http.StatusForbidden, "you need DESCRIBE on group %q; see 'chronik acl explain'", group)
 	}
 	return gather(r.Context(), group)
 }
@@ -49,7 +53,7 @@ func noGroup(name string) error {
 func viewerOf(r *http.Request) why.Viewer {
 	h := hiddenFrom(r)
 	return why.Viewer{
-		Hidden: func(kind kmsg.ACLResourceType, name string) bool { return h != nil && h(kind, name) },
+		Denied: func(kind kmsg.ACLResourceType, name string) bool { return h != nil && h(kind, name) },
 		May:    httpapi.PermissionsOf(r),
 	}
 }

@@ -11,7 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/chaos"
+	"chronik/actors/health/why"
 	"chronik/actors/serve/httpapi"
+	"chronik/cluster/groupfsm"
 	"chronik/protocol/adminapi"
 )
 
@@ -59,7 +61,16 @@ func namesEverywhere() Options {
 	problems := func() []string {
 		return []string{"partition secret-2-0: corrupt", `1 actors stuck: ["partition/secret/0@1.1"]`}
 	}
+	facts := func(context.Context, string) (*why.Facts, error) {
+		owned := []groupfsm.TopicPartition{{Topic: "orders"}, {Topic: "secret"}}
+		f := &why.Facts{Group: groupfsm.Inspection{Type: "classic", History: []groupfsm.Change{{Owned: owned, Detail: "lost secret-0"}}}}
+		for i, tp := range owned {
+			f.Partitions = append(f.Partitions, why.Partition{TopicPartition: tp, ID: uint64(i), Log: &why.Log{End: 9, Unread: true}})
+		}
+		return f, nil
+	}
 	return Options{
+		Group: facts, GroupFacts: facts,
 		Ready: problems, Serving: problems, Degraded: problems, Health: problems, Gatherer: registry, Policies: fixedPolicy{},
 		Cluster: func(context.Context) (*adminapi.Cluster, error) { return cluster, nil },
 		CanStop: func(context.Context, adminapi.StopQuery) (*adminapi.StopCheck, error) {
@@ -87,6 +98,11 @@ func TestNoRouteShowsHiddenNames(t *testing.T) {
 			return nil
 		}
 		return func(_ kmsg.ACLResourceType, name string) bool { return strings.HasPrefix(name, "secret") }
+	}
+	access.Permissions = func(user string, _ *http.Request) httpapi.Permissions {
+		return func(_ kmsg.ACLOperation, _ kmsg.ACLResourceType, name string) bool {
+			return user == "operator" || !strings.HasPrefix(name, "secret")
+		}
 	}
 	routes := Routes(namesEverywhere())
 	h, unsecured := httpapi.NewHandler(routes, access, nil), httpapi.NewHandler(routes, &httpapi.Access{}, nil)

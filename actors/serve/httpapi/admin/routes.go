@@ -54,13 +54,14 @@ func (a api) monitoringRoutes() []httpapi.Route {
 func (a api) groupRoutes() []httpapi.Route {
 	group := []httpapi.Param{{Name: "group", Type: "string", Description: "Group id."}}
 	missing := map[int]string{409: "The group does not exist."}
+	const needs = "Also needs DESCRIBE on the group, and omits the topics without DESCRIBE."
 	return []httpapi.Route{{
 		Method: get, Path: "/api/v1/groups/{group}/why", Permission: httpapi.Describe, Handler: httpapi.JSON(a.why), Params: group, Errors: missing,
 		Summary:     "Explain why a consumer group makes no progress",
-		Description: "Record keys need READ on their topic. Principals and quotas need ALTER or DESCRIBE_CONFIGS on the cluster.",
+		Description: needs + " Record keys need READ on their topic. Principals and quotas need ALTER or DESCRIBE_CONFIGS on the cluster.",
 	}, {
 		Method: get, Path: "/api/v1/groups/{group}/history", Permission: httpapi.Describe, Handler: httpapi.JSON(a.groupHistory), Params: group, Errors: missing,
-		Summary: "List the recent changes that made a consumer group rebalance",
+		Summary: "List the recent changes that made a consumer group rebalance", Description: needs,
 	}}
 }
 

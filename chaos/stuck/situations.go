@@ -162,17 +162,32 @@ func pollsTooSlow(s *stage) {
 	s.start(slow)
 }
 
-// partitionUnnoticed adds a partition, which clients notice after five minutes by default.
+// partitionUnnoticed adds a partition, which clients notice after five minutes by default. A leader
+// change makes them notice it earlier, and then it adds another.
 func partitionUnnoticed(s *stage) {
 	s.healthy(consumer{})
 	pause(s.ctx, 15*time.Second) // clients refresh their metadata a few times after the start
+	cl := s.transactional()
+	s.addPartition(cl, partitions)
+	s.background.Go(func() {
+		for last := int32(partitions); pause(s.ctx, 3*time.Second); {
+			offsets, _ := s.admin.FetchOffsets(s.ctx, s.name)
+			if o, _ := offsets.Lookup(s.name, last); o.At > 0 {
+				last++
+				s.addPartition(cl, last)
+			}
+		}
+	})
+}
+
+// addPartition adds a partition with one record.
+func (s *stage) addPartition(cl *kgo.Client, partition int32) {
 	added, err := s.admin.CreatePartitions(s.ctx, 1, s.name)
 	s.check(errors.Join(err, added.Error()))
-	cl := s.transactional() // a new client, which knows the partition
 	s.await("the new partition", func() bool {
 		s.check(cl.BeginTransaction())
 		cl.ForceMetadataRefresh()
-		err := cl.ProduceSync(s.ctx, s.record(partitions, "", "unread")).FirstErr()
+		err := cl.ProduceSync(s.ctx, s.record(partition, "", "unread")).FirstErr()
 		s.check(cl.EndTransaction(s.ctx, err == nil))
 		return err == nil
 	})

@@ -140,7 +140,11 @@ func (h *consumerHistory) step() {
 		}
 		h.processes[i] = h.start(p.instance, h.chance(2))
 	case h.chance(200):
-		p.pauseMs = h.nowMs + h.rng.Int64N(60_000)
+		pauseMs := h.rng.Int64N(60_000)
+		if p.classic && p.instance != "" { // a classic group rebalances without it, but does not remove it (KIP-345)
+			pauseMs /= 12
+		}
+		p.pauseMs = h.nowMs + pauseMs
 	case h.chance(150):
 		h.failoverCompacted(h.chance(2), func() bool { return h.chance(2) })
 	case h.chance(300):

@@ -144,6 +144,9 @@ func TestLostResponses(t *testing.T) {
 	w.advance(repeatAssignmentMs * time.Millisecond)
 	require.Nil(t, b.send(nil).Assignment)
 	require.False(t, w.confirmed[w.tokens])
+	b.full = true
+	require.NotNil(t, b.send(nil).Assignment)
+	require.True(t, w.confirmed[w.tokens])
 }
 
 func TestStaticMembers(t *testing.T) {

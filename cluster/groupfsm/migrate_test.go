@@ -54,6 +54,19 @@ func TestR25DowngradeKeepsPendingRevocations(t *testing.T) {
 	require.Empty(t, w.reader("b", "apples").beat().beat().owned)
 }
 
+func TestR25UpgradeKeepsPendingRevocations(t *testing.T) {
+	t.Parallel()
+	w := newConsumerWorld(t, Settings{})
+	old := w.reader("", "apples").rejoin()
+	sync := old.syncRequest(old.join())
+	sync.GroupAssignment[0].MemberAssignment = nil // it must revoke everything
+	w.call(sync)
+	a := w.reader("a", "apples").beat()
+	require.Empty(t, a.beat().owned)
+	old.owned = nil
+	require.Len(t, requireOneOwner(t, []*reader{old.rejoin(), a.beat()}), 3)
+}
+
 func TestRejectedUpgrades(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -8,7 +8,12 @@ import (
 
 // logLevel is the lowest level that the node logs. It can change while the node runs, unlike the
 // level of a zerolog.Logger, which each component has copied.
-type logLevel struct{ level atomic.Int32 }
+type logLevel struct {
+	level atomic.Int32
+	// inner is the caller's logger at the lowest level. zerolog does not expose a logger's sampler, so
+	// only a line that is begun here consults it.
+	inner zerolog.Logger
+}
 
 // control returns a logger that follows l, which starts at the level of logger.
 func (l *logLevel) control(logger *zerolog.Logger) zerolog.Logger {
@@ -16,7 +21,8 @@ func (l *logLevel) control(logger *zerolog.Logger) zerolog.Logger {
 	if logger.GetLevel() == zerolog.Disabled {
 		return *logger
 	}
-	return logger.Level(zerolog.TraceLevel).Sample(l).Hook(l)
+	l.inner = logger.Level(zerolog.TraceLevel)
+	return l.inner.Sample(l).Hook(l)
 }
 
 // Get implements handlers.LogLevel.
@@ -25,12 +31,15 @@ func (l *logLevel) Get() zerolog.Level { return zerolog.Level(l.level.Load()) } 
 // Set implements handlers.LogLevel.
 func (l *logLevel) Set(level zerolog.Level) { l.level.Store(int32(level)) }
 
-// Sample implements zerolog.Sampler. It drops a line before it is built.
-func (l *logLevel) Sample(level zerolog.Level) bool { return level >= l.Get() }
+// Sample implements zerolog.Sampler. It drops a line before it is built, and offers the caller's
+// sampler only the lines that pass the level.
+func (l *logLevel) Sample(level zerolog.Level) bool {
+	return level >= l.Get() && l.inner.WithLevel(level).Enabled() //nolint:zerologlint // the line is never sent
+}
 
 // Run implements zerolog.Hook, for the loggers that have replaced the sampler.
 func (l *logLevel) Run(e *zerolog.Event, level zerolog.Level, _ string) {
-	if !l.Sample(level) {
+	if level < l.Get() {
 		e.Discard()
 	}
 }

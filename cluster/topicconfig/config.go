@@ -8,6 +8,9 @@ const MaxMessageBytesCap = 64 << 20
 // limit off.
 const Unlimited = -1
 
+// Shorter reports whether one retention limit keeps less than another. A negative one keeps all.
+func Shorter(limit, than int64) bool { return limit >= 0 && (than < 0 || limit < than) }
+
 // CleanupPolicy is the set of mechanisms that remove old records.
 type CleanupPolicy uint8
 

@@ -40,11 +40,13 @@ run resumes it.
 
 A backup of all topics holds only the topics and groups that you may describe: brokers
 do not list the others. The command warns if it detects that topics may be missing.
-It also holds the ACLs, users and client quotas, if you may describe them.
-Credentials are encrypted with the cluster's bundle.
+It also holds the ACLs, users, client quotas, cluster defaults and group
+configurations, if you may describe them. Credentials are encrypted with the
+cluster's bundle.
 
 --json prints an object with name, topics, partitions, groups, records, bytes,
-new_bytes, removed, users, rules (the number of ACLs) and quotas.`,
+new_bytes, removed, users, rules (the number of ACLs), quotas, defaults and
+group_configs.`,
 		Example: `  chronik backup /backup/chronik                   all topics
   chronik backup /backup/chronik --keep 30         keep only the newest 30 backups
   chronik backup /backup/orders --topic orders

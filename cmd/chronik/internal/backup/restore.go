@@ -26,7 +26,9 @@ verified first; nothing is written if one is corrupt.
 A restore of all topics includes users and ACLs (see 'chronik acl'). Existing users
 keep their passwords, and ACLs are added to the existing ones. Missing users are
 created only in the original cluster, or in one that has the same bundle.
-Client quotas are restored for the entities that have none.
+Client quotas and group configurations are restored where there are none. Cluster
+defaults are restored only if the cluster has no other topics. Where the cluster's
+defaults differ, a topic gets the values that it had inherited as its own.
 
 The topics must not exist. They get new IDs and the cluster's default replication
 factor. Records keep their order, keys, headers and timestamps, but are numbered
@@ -39,8 +41,8 @@ The command warns before it writes if retention.ms or retention.bytes will delet
 records. --keep-expired sets those limits to -1 in the affected topics.
 
 --json prints an object with name, topics, partitions, groups, records, bytes, users,
-rules (the number of ACLs), quotas, and renumbered, the number of partitions whose
-offsets changed.`,
+rules (the number of ACLs), quotas, defaults, group_configs, and renumbered, the number of
+partitions whose offsets changed.`,
 		Example: `  chronik restore /backup/chronik
   chronik restore /backup/chronik --topic orders --prefix restored-   next to the existing topic
   chronik restore /backup/chronik --copy 2026-12-24T02-00-00Z         an earlier backup
@@ -81,6 +83,7 @@ func (f *restoreFlags) run(cmd *cobra.Command, dir string) error {
 		return cli.PrintJSON(out, r)
 	}
 	s := engine.Summary{Topics: r.Topics, Groups: r.Groups, Records: r.Records, Bytes: r.Bytes, Users: r.Users, ACLs: r.ACLs, Quotas: r.Quotas}
+	s.Defaults, s.GroupConfigs = r.Defaults, r.GroupConfigs
 	if f.opts.DryRun {
 		_, err := fmt.Fprintf(out, "backup %s is intact and would restore %s\n", r.Name, s.Contents())
 		return err

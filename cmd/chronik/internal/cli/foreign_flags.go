@@ -34,6 +34,10 @@ var foreignFlags = []foreignFlag{
 	{"topic", "topic", "", "give the topic as an argument"},
 	{"topic", "entity-type entity-name", "", "give the topic as an argument"},
 
+	{"config", "entity-type entity-name entity-default broker-defaults broker-logger", "", "use --broker ID, --logger ID or --group NAME, or none of them for the cluster's defaults"},
+	{"config", "topic", "", "use 'chronik topic describe' or 'chronik topic alter'"},
+	{"config", "add-config delete-config", "", "give the keys as arguments of 'chronik config set' or 'chronik config delete'"},
+
 	{"produce", "K", "key-separator", "use -k for the key separator"},
 	{"produce", "topic t", "", "give the topic as an argument"},
 	{"produce", "compression-codec", "compression", "use --compression CODEC"},

@@ -20,6 +20,7 @@ import (
 	"chronik/cmd/chronik/internal/chaos"
 	"chronik/cmd/chronik/internal/cli"
 	"chronik/cmd/chronik/internal/cluster"
+	"chronik/cmd/chronik/internal/config"
 	"chronik/cmd/chronik/internal/consume"
 	"chronik/cmd/chronik/internal/demo"
 	"chronik/cmd/chronik/internal/doctor"
@@ -69,6 +70,7 @@ Exit codes: 0 success, 1 failure, 2 usage error, 74 storage failure of the node.
 		bench.Command(),
 		chaos.Command(),
 		cluster.Command(),
+		config.Command(),
 		consume.Command(),
 		demo.Command(),
 		doctor.Command(),

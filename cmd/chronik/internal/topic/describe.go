@@ -27,13 +27,14 @@ func newDescribe() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "describe NAME", Short: "Show a topic's partitions, offsets and configs",
 		Long: `Show a topic's partitions with their leader, replicas and offsets, and the configs
-that differ from the defaults. Kafka configs that Chronik stores but ignores are marked
-in the source column.
+that are set on the topic or inherited from the cluster (see 'chronik config'). Kafka
+configs that Chronik stores but ignores are marked in the source column.
 
 --json prints an object with name, id, internal, partitions (partition, leader,
 leader_epoch, replicas, isr, log_start_offset, high_watermark) and configs (key,
-value, source, default). An offset that could not be read is null, and an unknown
-leader is -1. The JSON always includes all configs.`,
+value, source, default). default is false if the value is set on the topic. An offset
+that could not be read is null, and an unknown leader is -1. The JSON always includes
+all configs.`,
 		Example: `  chronik topic describe orders
   chronik topic describe orders --all-configs
   chronik topic describe orders --json | jq '[.partitions[].high_watermark] | add'`,
@@ -180,7 +181,7 @@ func (d *Description) print(out io.Writer, allConfigs bool) error {
 	w = cli.NewTable(out, "config", "value", "source")
 	rows := 0
 	for _, c := range d.Configs {
-		if allConfigs || !c.Default {
+		if allConfigs || c.Source != strings.ToLower(kmsg.ConfigSourceDefaultConfig.String()) {
 			w.AppendRow(table.Row{c.Key, cli.OrDash(c.Value), c.Source + d.caveat(&c)})
 			rows++
 		}

@@ -42,6 +42,10 @@ type Manifest struct {
 	ACLs  []ACL  `json:"rules,omitempty"`
 	// Quotas are absent from it too.
 	Quotas []Quota `json:"quotas,omitempty"`
+	// Defaults are the broker configs that are set for the cluster, and GroupConfigs those of groups,
+	// by name. Both are absent from it too.
+	Defaults     map[string]string            `json:"defaults,omitempty"`
+	GroupConfigs map[string]map[string]string `json:"group_configs,omitempty"`
 }
 
 // User is a user's credential for one SCRAM mechanism. Numbers here and in [ACL] are those of the
@@ -76,6 +80,8 @@ type Topic struct {
 	ID   string `json:"id"` // distinguishes the topic from a later one of the same name
 	// Configs are the explicitly set configs.
 	Configs map[string]string `json:"configs"`
+	// Inherited are the other configs that differ from Chronik's built-in defaults.
+	Inherited map[string]string `json:"inherited,omitempty"`
 	// Compacted means that the offsets may have gaps.
 	Compacted  bool        `json:"compacted"`
 	Partitions []Partition `json:"partitions"` // by number

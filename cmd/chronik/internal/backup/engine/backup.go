@@ -103,6 +103,9 @@ func (c *copier) run(ctx context.Context) (err error) {
 		if err := c.copyQuotas(ctx); err != nil {
 			return err
 		}
+		if err := c.copyConfigs(ctx); err != nil {
+			return err
+		}
 		if err := c.warnOfHiddenTopics(ctx); err != nil {
 			return err
 		}
@@ -337,7 +340,8 @@ func (c *copier) describeTopics(ctx context.Context) (topics []archive.Topic, er
 		}
 		names = append(names, *t.Topic)
 		topics = append(topics, archive.Topic{
-			Name: *t.Topic, ID: cli.TopicID(t.TopicID), Configs: make(map[string]string), Partitions: make([]archive.Partition, len(t.Partitions)),
+			Name: *t.Topic, ID: cli.TopicID(t.TopicID), Partitions: make([]archive.Partition, len(t.Partitions)),
+			Configs: make(map[string]string), Inherited: make(map[string]string),
 		})
 	}
 	slices.SortFunc(topics, func(a, b archive.Topic) int { return strings.Compare(a.Name, b.Name) })
@@ -354,6 +358,8 @@ func (c *copier) describeTopics(ctx context.Context) (topics []archive.Topic, er
 		for _, kv := range described.Configs {
 			if kv.Source == kmsg.ConfigSourceDynamicTopicConfig && kv.Value != nil {
 				t.Configs[kv.Key] = *kv.Value
+			} else if kv.Value != nil && isInherited(kv.Key, *kv.Value) {
+				t.Inherited[kv.Key] = *kv.Value
 			}
 			t.Compacted = t.Compacted || kv.Key == "cleanup.policy" && strings.Contains(kv.MaybeValue(), "compact")
 		}

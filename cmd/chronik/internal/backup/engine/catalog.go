@@ -15,21 +15,24 @@ import (
 
 // Summary describes a backup in JSON output.
 type Summary struct {
-	Name       string `json:"name"`
-	Topics     int    `json:"topics"`
-	Partitions int    `json:"partitions"`
-	Groups     int    `json:"groups"`
-	Records    int64  `json:"records"` // counts offsets, so it is too high for compacted topics
-	Bytes      int64  `json:"bytes"`
-	NewBytes   int64  `json:"new_bytes"`
-	Removed    int    `json:"removed"`
-	Users      int    `json:"users"`
-	ACLs       int    `json:"rules"`
-	Quotas     int    `json:"quotas"` // counts entities
+	Name         string `json:"name"`
+	Topics       int    `json:"topics"`
+	Partitions   int    `json:"partitions"`
+	Groups       int    `json:"groups"`
+	Records      int64  `json:"records"` // counts offsets, so it is too high for compacted topics
+	Bytes        int64  `json:"bytes"`
+	NewBytes     int64  `json:"new_bytes"`
+	Removed      int    `json:"removed"`
+	Users        int    `json:"users"`
+	ACLs         int    `json:"rules"`
+	Quotas       int    `json:"quotas"` // counts entities
+	Defaults     int    `json:"defaults"`
+	GroupConfigs int    `json:"group_configs"` // counts groups
 }
 
 func summaryOf(name string, c *archive.Manifest) Summary {
 	s := Summary{Name: name, Topics: len(c.Topics), Groups: len(c.Groups), Users: countUsers(c.Users), ACLs: len(c.ACLs), Quotas: len(c.Quotas)}
+	s.Defaults, s.GroupConfigs = len(c.Defaults), len(c.GroupConfigs)
 	for _, t := range c.Topics {
 		s.Partitions += len(t.Partitions)
 		for _, p := range t.Partitions {
@@ -50,6 +53,12 @@ func (s *Summary) Contents() string {
 	}
 	if s.Quotas > 0 {
 		all += ", " + cli.Count(s.Quotas, "quota")
+	}
+	if s.Defaults > 0 {
+		all += ", " + cli.Count(s.Defaults, "cluster default")
+	}
+	if s.GroupConfigs > 0 {
+		all += ", " + cli.Count(s.GroupConfigs, "group configuration")
 	}
 	return all
 }

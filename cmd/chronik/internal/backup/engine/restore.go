@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -40,16 +41,18 @@ type Plan struct {
 
 // Restored is the result of a restore in JSON output.
 type Restored struct {
-	Name       string `json:"name"`
-	Topics     int    `json:"topics"`
-	Partitions int    `json:"partitions"`
-	Groups     int    `json:"groups"`
-	Records    int64  `json:"records"`
-	Bytes      int64  `json:"bytes"`
-	Renumbered int    `json:"renumbered"`
-	Users      int    `json:"users"`
-	ACLs       int    `json:"rules"`
-	Quotas     int    `json:"quotas"`
+	Name         string `json:"name"`
+	Topics       int    `json:"topics"`
+	Partitions   int    `json:"partitions"`
+	Groups       int    `json:"groups"`
+	Records      int64  `json:"records"`
+	Bytes        int64  `json:"bytes"`
+	Renumbered   int    `json:"renumbered"`
+	Users        int    `json:"users"`
+	ACLs         int    `json:"rules"`
+	Quotas       int    `json:"quotas"`
+	Defaults     int    `json:"defaults"`
+	GroupConfigs int    `json:"group_configs"`
 }
 
 // PlanRestore selects a backup in a directory, and the topics to restore from it.
@@ -88,7 +91,7 @@ func PlanRestore(dir string, o RestoreOptions) (*Plan, error) {
 	}
 	c.Groups = slices.DeleteFunc(c.Groups, func(g archive.Group) bool { return len(g.Offsets) == 0 })
 	if len(o.Topics) > 0 || o.Prefix != "" {
-		c.Quotas = nil
+		c.Quotas, c.Defaults, c.GroupConfigs = nil, nil, nil
 		c.Users, c.ACLs = nil, nil // They belong to a restore of the whole cluster.
 	}
 	o.Name = name
@@ -98,12 +101,22 @@ func PlanRestore(dir string, o RestoreOptions) (*Plan, error) {
 // Restore writes a backup to a cluster, or resumes an interrupted restore of the same backup.
 func Restore(ctx context.Context, client *kgo.Client, p *Plan) (Restored, error) {
 	r := &restorer{cluster: newCluster(client, p.opts.Progress), Plan: *p, marker: "chronik-restore-" + p.opts.Name, groups: make(map[string]kadm.Offsets)}
+	if err := r.prepare(ctx); err != nil {
+		return Restored{}, err
+	}
 	s := summaryOf(p.opts.Name, p.manifest)
-	if err := r.prepare(ctx); err != nil || p.opts.DryRun {
-		return Restored{s.Name, s.Topics, s.Partitions, s.Groups, s.Records, s.Bytes, 0, s.Users, s.ACLs, s.Quotas}, err
+	if p.opts.DryRun {
+		r.inherit(p.manifest.Defaults)
+		for i := range p.manifest.Topics {
+			r.reportPinned(&p.manifest.Topics[i])
+		}
+		return Restored{s.Name, s.Topics, s.Partitions, s.Groups, s.Records, s.Bytes, 0, s.Users, s.ACLs, s.Quotas, s.Defaults, s.GroupConfigs}, nil
 	}
 	err := r.run(ctx)
-	return Restored{s.Name, s.Topics, s.Partitions, s.Groups, r.records, s.Bytes, r.renumbered, r.addedUsers, r.addedACLs, r.addedQuotas}, err
+	return Restored{
+		s.Name, s.Topics, s.Partitions, s.Groups, r.records, s.Bytes, r.renumbered,
+		r.addedUsers, r.addedACLs, r.addedQuotas, r.addedDefaults, r.addedGroupConfigs,
+	}, err
 }
 
 // restorer restores one backup.
@@ -117,6 +130,7 @@ type restorer struct {
 	producer kmsg.InitProducerIDResponse
 	progress
 
+	defaults  map[string]string          // what a new topic gets in the cluster; nil if unknown
 	retention map[string]*retentionCheck // by the topic's name in the backup
 
 	result     sync.Mutex              // guards the rest
@@ -124,7 +138,7 @@ type restorer struct {
 	records    int64
 	renumbered int
 
-	addedUsers, addedACLs, addedQuotas int
+	addedUsers, addedACLs, addedQuotas, addedDefaults, addedGroupConfigs int
 }
 
 // prepare checks for conflicts and corrupt files. It changes nothing.
@@ -133,8 +147,8 @@ func (r *restorer) prepare(ctx context.Context) error {
 	if err != nil {
 		return cli.KafkaError(err, "")
 	}
-	if r.own, err = r.admin.FetchOffsets(ctx, r.marker); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return cli.GroupError(r.marker, cli.Denied(err, cli.OnGroup(cli.ToRead, r.marker)))
+	if err := r.refreshOwn(ctx); err != nil {
+		return err
 	}
 	var taken []string
 	for _, t := range r.manifest.Topics {
@@ -151,7 +165,19 @@ func (r *restorer) prepare(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := r.planConfigs(ctx); err != nil {
+		return err
+	}
+	r.defaults = r.probeDefaults(ctx)
 	return r.checkFiles(ctx)
+}
+
+// refreshOwn reads which topics this restore has created.
+func (r *restorer) refreshOwn(ctx context.Context) (err error) {
+	if r.own, err = r.admin.FetchOffsets(ctx, r.marker); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return cli.GroupError(r.marker, cli.Denied(err, cli.OnGroup(cli.ToRead, r.marker)))
+	}
+	return nil
 }
 
 // created reports whether an earlier run of the same restore has created a topic.
@@ -184,6 +210,9 @@ func (r *restorer) run(ctx context.Context) error {
 	err = eachOf(ctx, jobs, func(ctx context.Context, f *filler) error { return f.run(ctx) })
 	end()
 	if err != nil {
+		return err
+	}
+	if err := r.addConfigs(ctx); err != nil {
 		return err
 	}
 	for i := range r.manifest.Topics {
@@ -268,10 +297,13 @@ func (r *restorer) commit(ctx context.Context, group string, offsets kadm.Offset
 // configure replaces the temporary configs of a restored topic with its own.
 func (r *restorer) configure(ctx context.Context, t *archive.Topic) error {
 	r.warnOfRetention(t) // Records may have expired while the topic was filled.
+	r.reportPinned(t)
 	var ops []kadm.AlterConfig
-	for k := range restoreConfigs(t) {
+	final, keys := r.finalConfigs(t), restoreConfigs(t)
+	maps.Copy(keys, pinned(t, r.defaults))
+	for k := range keys {
 		op := kadm.AlterConfig{Op: kadm.DeleteConfig, Name: k}
-		if v, ok := t.Configs[k]; ok {
+		if v, ok := final[k]; ok {
 			op.Op, op.Value = kadm.SetConfig, &v
 		}
 		if r.opts.KeepExpired && r.retention[t.Name].exceeded[k] {

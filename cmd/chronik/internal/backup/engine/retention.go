@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"chronik/cluster/topicconfig"
 	"chronik/cmd/chronik/internal/backup/archive"
 	"chronik/cmd/chronik/internal/cli"
 	"chronik/protocol/batch"
@@ -33,7 +32,8 @@ type retentionCheck struct {
 }
 
 func newRetentionCheck(defaults, own map[string]string) *retentionCheck {
-	configs := maps.Clone(defaults)
+	configs := make(map[string]string)
+	maps.Copy(configs, defaults)
 	maps.Copy(configs, own)
 	limit := func(key string) int64 {
 		n, err := strconv.ParseInt(strings.TrimSpace(configs[key]), 10, 64)
@@ -74,35 +74,12 @@ func (c *retentionCheck) findings(now time.Time) (found []string) {
 	return found
 }
 
-// retentionDefaults returns the retention of new topics in the target cluster. It assumes Chronik's
-// built-in defaults if the cluster does not report them to this user.
-func (r *restorer) retentionDefaults(ctx context.Context) map[string]string {
-	defaults := make(map[string]string)
-	for _, name := range []string{cleanupPolicyKey, retentionMsKey, retentionBytesKey} {
-		key, _ := topicconfig.Lookup(name)
-		defaults[name] = key.Default
-	}
-	for _, t := range r.manifest.Topics {
-		if r.created(t) {
-			continue
-		}
-		if would, err := r.admin.ValidateCreateTopics(ctx, 1, -1, nil, r.opts.Prefix+t.Name); err == nil {
-			for name, c := range would[r.opts.Prefix+t.Name].Configs {
-				defaults[name] = c.MaybeValue()
-			}
-		}
-		break
-	}
-	return defaults
-}
-
 // checkFiles verifies all files of the backup and warns of records that retention will delete.
 func (r *restorer) checkFiles(ctx context.Context) error {
-	defaults := r.retentionDefaults(ctx)
 	r.retention = make(map[string]*retentionCheck)
 	for i := range r.manifest.Topics {
 		t := &r.manifest.Topics[i]
-		check := newRetentionCheck(defaults, t.Configs)
+		check := newRetentionCheck(r.defaults, r.finalConfigs(t))
 		r.retention[t.Name] = check
 		for _, p := range t.Partitions {
 			var size int64

@@ -138,7 +138,10 @@ func TestNewerSnapshotFormatIsRefusedByName(t *testing.T) {
 // The fuzzed bytes are sealed, so that the fuzzer works on the body and not on
 // the digest.
 func FuzzRestoreSnapshot(f *testing.F) {
-	for _, m := range []*Machine{New(), formed(f, 1).m, full(f).m} {
+	r := configured(f)
+	r.must(setDefault("log.retention.hours", "2"))
+	r.must(setGroup("g", "9000"))
+	for _, m := range []*Machine{New(), formed(f, 1).m, full(f).m, r.m} {
 		b := m.Image().AppendSnapshot(nil)
 		f.Add(b[headerBytes : len(b)-digestBytes])
 	}

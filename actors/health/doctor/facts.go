@@ -42,6 +42,8 @@ type Facts struct {
 	Members []Member
 	Memory  Memory
 	Racks   Racks
+	// Unworkable lists the stored configurations that cannot work.
+	Unworkable []adminapi.Finding
 	// WithoutThem is the advice for a shard that has permanently lost its quorum.
 	WithoutThem string
 	// Unreached lists the peers to which this node has no link.

@@ -34,7 +34,7 @@ func (m Memory) Exceeded() string {
 }
 
 func judgeSettings(f *Facts) (out []symptom) {
-	for _, c := range Conflicts(f.Members) {
+	for _, c := range append(Conflicts(f.Members), f.Unworkable...) {
 		out = append(out, symptom{Finding: c, lasts: conflictFor})
 	}
 	if problem := f.Memory.Exceeded(); problem != "" {

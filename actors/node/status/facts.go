@@ -26,6 +26,10 @@ func (x *Monitor) facts() *doctor.Facts {
 	x.more(f)
 	image, now := x.Image.Load(), x.System.Elapsed()
 	f.Names, f.Members, f.Racks = doctor.NamesOf(image), x.members(image), doctor.RacksOf(image)
+	if x.judged != image {
+		x.judged, x.unworkable = image, doctor.Unworkable(image)
+	}
+	f.Unworkable = x.unworkable
 	for _, s := range image.Shards() {
 		p, told := x.Progress(s.ID)
 		sh := doctor.Shard{Shard: x.shardStatus(image, s, p, told)}

@@ -87,6 +87,9 @@ type Monitor struct {
 	hung     []doctor.Transaction // as of searched
 	searched time.Time
 
+	unworkable []adminapi.Finding // configurations in judged
+	judged     *metafsm.Image
+
 	unserved map[uint64]time.Time // since when each shard has been led here without being ready
 
 	lagging  atomic.Pointer[[]string] // why the node has not caught up; nil once it has

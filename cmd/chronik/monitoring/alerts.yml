@@ -241,7 +241,7 @@ groups:
         labels: {severity: yellow}
         annotations:
           summary: "{{ $labels.instance }} reports conflicting settings"
-          description: "Nodes share an address or a name, cluster names differ, or --memory is above the limit. 'chronik doctor check' names the setting."
+          description: "Nodes share an address or a name, cluster names differ, --memory is above the limit, or a stored configuration cannot work. 'chronik doctor check' names the setting."
       - alert: ChronikCompactionStuck
         expr: chronik_doctor_found{kind="stuck-compaction"} > 0
         labels: {severity: yellow}

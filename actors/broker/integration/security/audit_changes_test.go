@@ -61,3 +61,29 @@ func TestAuditInDataDirectory(t *testing.T) {
 	require.Regexp(t, `^.*AuditStart.*\n.*AuditStop.*\n.*AuditStart.*\n.*AuditDisabled.*\n.*AuditStop.*\n.*AuditStart.*\n.*AuditStop.*\n$`, string(raw))
 	require.NotContains(t, string(raw), audit.Gap)
 }
+
+// Goal: the audit log has changes of configurations, without the value of a key that may be a password.
+func TestAuditHasConfigChanges(t *testing.T) {
+	t.Parallel()
+	a := startAudited(t)
+	for _, c := range []struct {
+		kind            kmsg.ConfigResourceType
+		name, key, want string
+	}{
+		{kmsg.ConfigResourceTypeBroker, "", "log.roll.ms", "cluster defaults: set log.roll.ms=9000"},
+		{kmsg.ConfigResourceTypeBroker, "1", "log.cleaner.backoff.ms", "broker 1: set log.cleaner.backoff.ms=9000"},
+		{kmsg.ConfigResourceTypeGroupConfig, "g", "consumer.session.timeout.ms", "group g: set consumer.session.timeout.ms=9000"},
+		{kmsg.ConfigResourceTypeBroker, "", "ssl.key.password", "cluster defaults: set ssl.key.password"},
+	} {
+		_, err := a.admin.Request(t.Context(), &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: c.kind, ResourceName: c.name, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: c.key, Value: new("9000")}},
+		}}})
+		require.NoError(t, err)
+		require.Equal(t, []string{c.want}, a.next("IncrementalAlterConfigs").What)
+	}
+	update := kmsg.NewPtrUpdateFeaturesRequest()
+	update.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "group.version", MaxVersionLevel: 1, UpgradeType: 1}}
+	_, err := update.RequestWith(t.Context(), a.admin)
+	require.NoError(t, err)
+	require.Equal(t, []string{"group.version=1"}, a.next("UpdateFeatures").What)
+}

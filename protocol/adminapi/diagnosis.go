@@ -23,7 +23,7 @@ type Peer struct {
 // The kinds of findings, causes before their effects.
 const (
 	KindSilentNode      = "silent-node"         // a node does not report its health
-	KindMisconfigured   = "misconfigured"       // settings conflict with other nodes or with the machine
+	KindMisconfigured   = "misconfigured"       // settings conflict with other nodes, the cluster or the machine
 	KindCutLink         = "cut-link"            // two nodes cannot reach each other
 	KindFullDisk        = "full-disk"           // writes are rejected because the disk is full
 	KindSlowDisk        = "slow-disk"           // fsyncs are slow

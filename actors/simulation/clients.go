@@ -27,6 +27,7 @@ type clients struct {
 	txns        *txnLedger
 	keyed       *keyed
 	subscribers *subscribers
+	configurer  *configurer
 	ops         []*clientOp
 	conns       map[connKey]*conn
 	last        bool // the fault phase is over: waits have no timer
@@ -39,7 +40,7 @@ type connKey struct {
 
 func newClients(w *world) *clients {
 	c := &clients{w: w, conns: make(map[connKey]*conn), ledger: newLedger(w), txns: newTxnLedger(w), keyed: newKeyed(w), subscribers: newSubscribers(w)}
-	c.admin = newAdmin(c)
+	c.admin, c.configurer = newAdmin(c), &configurer{c: c}
 	return c
 }
 
@@ -253,6 +254,7 @@ func (c *clients) start() {
 	}
 	if c.w.weather.subscribers.members > 0 {
 		c.subscribers.start()
+		c.configurer.start()
 	}
 	if c.w.weather.keyed != nil {
 		c.keyed.start()

@@ -28,7 +28,8 @@
 // About one seed in five also runs a group whose members use the consumer protocol or both protocols
 // (subscribers.go). They join, leave, die, pause, change subscriptions, lose responses, revoke late and
 // commit with old epochs. No partition may have two owners (R25), no acknowledged commit may be lost,
-// and the group must become stable after the faults (subscribers_oracle.go).
+// and the group must become stable after the faults (subscribers_oracle.go). These seeds also change
+// cluster defaults, group configurations and quotas, which every node must keep (configs.go).
 //
 // Finally all faults end, and the cluster must recover within a time limit. In some runs one fault
 // persists, and the doctor must report it (findings.go). A single-node cluster gets a second node,

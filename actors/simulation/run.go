@@ -416,6 +416,9 @@ func (w *world) compare() {
 			}
 		}
 	}
+	for _, n := range w.members() {
+		w.clients.configurer.check(n)
+	}
 	w.clients.txns.checkWhole(found)
 	w.clients.keyed.checkAcks()
 }

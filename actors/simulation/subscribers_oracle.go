@@ -104,6 +104,8 @@ func (g *subscribers) replay(b batch.Batch) error {
 		g.w.failf("%s, after offset %d: the group is of both types", handlers.OffsetsTopic, b.NextOffset()-1)
 	case classic != nil && wasConsumer:
 		g.w.happens("group downgraded", nil, "")
+	case before != nil && len(before.Members) > 0 && classic == nil && len(g.members) == 0:
+		g.w.failf("%s, after offset %d: the classic group was deleted with its members", handlers.OffsetsTopic, b.NextOffset()-1)
 	case before != nil && len(before.Members) > 0 && len(g.members) > 0:
 		g.w.happens("group upgraded", nil, "")
 	case classic != nil && classic != before:

@@ -29,6 +29,7 @@ func cramped(x weather) bool        { return x.full && x.crash }
 func transacting(x weather) bool    { return x.transactions && x.keyed == nil }
 func withKeys(x weather) bool       { return x.keyed != nil }
 func subscribed(x weather) bool     { return x.subscribers.members > 0 }
+func mixed(x weather) bool          { return x.subscribers.classic > 0 }
 func repairedLeader(x weather) bool { return x.drill.repairLeader }
 func drilled(then drillStep) func(weather) bool {
 	return func(x weather) bool { return x.drill.then == then }
@@ -97,7 +98,13 @@ func TestNamedSeeds(t *testing.T) {
 		{"trimmed-abort", 12, withKeys},
 		{"revocation-skipped", 16, subscribed},
 		{"commit-of-former-owner", 16, subscribed},
-		{"revocation-never-ends", 16, subscribed},
+		{"revoking-partition-given", 16, subscribed},
+		{"previous-epoch-fenced", 16, subscribed},
+		{"session-lost-in-failover", 16, subscribed},
+		{"deadline-lost-in-failover", 16, subscribed},
+		{"conversion-in-two-batches", 16, mixed},
+		{"stale-target-downgraded", 16, mixed},
+		{"replaced-member-kept", 16, subscribed},
 	})
 }
 

@@ -109,7 +109,21 @@ var simulated = []switched{
 	// And those of the consumer protocol.
 	never("revocation-skipped", "cluster/groupfsm/reconcile.go", "lost.held(claimed)"),
 	also("commit-of-former-owner", "cluster/groupfsm/consumer_offsets.go", "c.ownsAll(m, who)"),
-	never("revocation-never-ends", "cluster/groupfsm/consumer_session.go", "t.Kind == TimerConsumerRebalance"),
+	before("revoking-partition-given", "cluster/groupfsm/draft.go", "g.stage(consumerRecord(g.id, m.id, v))\n\tif m.rebalance.stop()",
+		"for p := range (&currentValue{Revoking: v.Revoking}).owned { delete(d.owners, p) }"),
+	never("previous-epoch-fenced", "cluster/groupfsm/consumer_heartbeat.go", "outside == 0"),
+	skip("session-lost-in-failover", "cluster/groupfsm/draft.go", "c.arm(&m.session, endMs, Timer{Kind: TimerConsumerSession, Group: g.id, Member: m.id})"),
+	{"deadline-lost-in-failover", "cluster/groupfsm/draft.go", "if m.current.State == stateUnrevoked {", "if !ON && m.current.State == stateUnrevoked {"},
+	before("conversion-in-two-batches", "actors/coordinators/groups/decide.go", "c.Append(ctx, group, fx.Records, fx.Transaction,", `
+		if first := fx.Records[0]; len(fx.Records) > 1 && first.Value == nil && first.Key[1] == 2 { // the classic group's tombstone
+			c.Append(ctx, group, fx.Records[:1], fx.Transaction, func(int16) { c.carryOut(ctx, groupfsm.Effects{Group: group, Records: fx.Records[1:]}) })
+			return
+		}`),
+	before("stale-target-downgraded", "cluster/groupfsm/migrate.go", "meta := classic.snapshotMetadata(", "stable = true"),
+	{
+		"replaced-member-kept", "cluster/groupfsm/consumer_heartbeat.go", "g.dropConsumer(old)\n",
+		"staged := len(g.open().records)\ng.dropConsumer(old)\nif ON { g.batch.records = g.batch.records[:staged] }\n",
+	},
 }
 
 var errorAsSuccess = []switched{

@@ -77,9 +77,9 @@ func consumeOne(ctx context.Context, t *testing.T, c *brokertest.Cluster, value 
 	return listed.Groups[0].GroupType
 }
 
-// startLoad runs a classic member of group g that produces a record, consumes it and commits, again
+// startGroupLoad runs a classic member of group g that produces a record, consumes it and commits, again
 // and again. A skipped record stops it. progress waits for one more commit.
-func startLoad(ctx context.Context, t *testing.T, c *brokertest.Cluster) (progress, stop func()) {
+func startGroupLoad(ctx context.Context, t *testing.T, c *brokertest.Cluster) (progress, stop func()) {
 	cl := c.Client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("load"), kgo.DisableAutoCommit(), kgo.HeartbeatInterval(100*time.Millisecond),
 		kgo.MetadataMinAge(100*time.Millisecond), kgo.ProducerLinger(20*time.Millisecond))
 	ctx, cancel := context.WithCancel(ctx)
@@ -144,7 +144,7 @@ func TestRollingUpgradeToLevel5(t *testing.T) {
 	ctx := brokertest.Context(t)
 	brokertest.MustCreateTopic(ctx, t, c.Client(), 1, 3, "t")
 	brokertest.MustCreateTopic(ctx, t, c.Client(), 1, 3, "load")
-	progress, stopLoad := startLoad(ctx, t, c)
+	progress, stopLoad := startGroupLoad(ctx, t, c)
 	for i := range c.Nodes {
 		progress()
 		c.Stop(i)

@@ -40,6 +40,7 @@ type Conn struct {
 	sealed *tls.Conn // nc, if it is encrypted
 	out    io.Writer // to nc
 	user   string
+	host   string
 	opened time.Time
 	log    zerolog.Logger
 	outbox *outbox
@@ -89,6 +90,11 @@ func newConn(srv *Server, nc net.Conn) *Conn {
 		br:     bufio.NewReaderSize(nc, readBufferBytes),
 		seen:   progress{since: time.Now()},
 	}
+	c.host = nc.RemoteAddr().String()
+	if name, _, err := net.SplitHostPort(c.host); err == nil {
+		c.host = name
+	}
+	c.host = "/" + c.host
 	c.ctx, c.cancel = context.WithCancel(srv.ctx)
 	if srv.opts.TLS != nil {
 		c.encrypt(srv.opts.TLS.Config)
@@ -108,6 +114,9 @@ func (c *Conn) User() string { return c.user }
 
 // RemoteAddr returns the client's address.
 func (c *Conn) RemoteAddr() net.Addr { return c.nc.RemoteAddr() }
+
+// Host returns the client's address without the port, after a slash, as Kafka shows it.
+func (c *Conn) Host() string { return c.host }
 
 // LocalAddr returns the address the client connected to.
 func (c *Conn) LocalAddr() net.Addr { return c.nc.LocalAddr() }

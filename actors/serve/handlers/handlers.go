@@ -2,7 +2,6 @@ package handlers
 
 import (
 	"context"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -246,11 +245,7 @@ func (h *Handler) respond(r *conn.Request, resp kmsg.Response) {
 
 // clientOf describes the sender of a request.
 func clientOf(r *conn.Request) Client {
-	host := r.Conn.RemoteAddr().String()
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
-	}
-	return Client{ID: string(r.Header.ClientID), Host: "/" + host}
+	return Client{ID: string(r.Header.ClientID), Host: r.Conn.Host()}
 }
 
 const (

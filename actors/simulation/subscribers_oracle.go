@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"chronik/actors/serve/handlers"
 	"chronik/cluster/assignor"
@@ -104,6 +105,7 @@ func (g *subscribers) replay(b batch.Batch) error {
 		g.w.failf("%s, after offset %d: the group is of both types", handlers.OffsetsTopic, b.NextOffset()-1)
 	case classic != nil && wasConsumer:
 		g.w.happens("group downgraded", nil, "")
+		g.checkDowngrade(classic.Members)
 	case before != nil && len(before.Members) > 0 && classic == nil && len(g.members) == 0:
 		g.w.failf("%s, after offset %d: the classic group was deleted with its members", handlers.OffsetsTopic, b.NextOffset()-1)
 	case before != nil && len(before.Members) > 0 && len(g.members) > 0:
@@ -119,6 +121,27 @@ func (g *subscribers) replay(b batch.Batch) error {
 	}
 	maps.DeleteFunc(g.owners, func(_ groupfsm.TopicPartition, r *subscriber) bool { return !g.has(r.id) })
 	return nil
+}
+
+// checkDowngrade checks that a downgraded group assigns all partitions, unless it has to rebalance:
+// its record then lists the departed member, without topics.
+func (g *subscribers) checkDowngrade(members []groupfsm.Member) {
+	var topics []string
+	var assigned []groupfsm.TopicPartition
+	for _, m := range members {
+		var sub kmsg.ConsumerMemberMetadata
+		if sub.ReadFrom(m.Subscription) == nil && len(sub.Topics) == 0 {
+			return
+		}
+		topics, assigned = append(topics, sub.Topics...), append(assigned, g.decodeAssignment(m.Assignment)...)
+	}
+	for _, topic := range topics {
+		for p := range int32(topicPartitions) {
+			if tp := (groupfsm.TopicPartition{Topic: topic, Partition: p}); !slices.Contains(assigned, tp) {
+				g.w.failf("the group was downgraded without a rebalance, although %v has no owner", tp)
+			}
+		}
+	}
 }
 
 // note follows the members and commits of the group.

@@ -103,7 +103,7 @@ func TestNamedSeeds(t *testing.T) {
 		{"session-lost-in-failover", 16, subscribed},
 		{"deadline-lost-in-failover", 55, subscribed},
 		{"conversion-in-two-batches", 16, mixed},
-		{"stale-target-downgraded", 16, mixed},
+		{"stale-target-downgraded", 44, mixed},
 		{"replaced-member-kept", 16, subscribed},
 	})
 }

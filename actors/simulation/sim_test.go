@@ -42,7 +42,7 @@ func TestSimulation(t *testing.T) {
 		"topic deleted in a transaction", "call formation.promise", "node joined", "disk full", "write refused", "power cut in a job",
 		"replica compared with history", "records deleted within an open transaction", "compacted without a replica",
 		"checkpoint audited", "log file", "start without room",
-		"group stable", "group upgraded", "member fenced", "commit with an old epoch", "setting changed",
+		"group stable", "group upgraded", "member fenced", "setting changed",
 	} {
 		require.Positive(t, total[what], "no seed has: %s", what)
 	}

@@ -93,6 +93,7 @@ var situations = []struct {
 	}},
 	{"partition-unnoticed", adminapi.CauseNoOwner, []string{eager}, partitionUnnoticed},
 	{"rebalance-held-up", adminapi.CauseNoOwner, []string{eager, modern}, func(s *stage) {
+		s.setSession(10 * time.Minute) // franz-go sends no heartbeats while it cannot revoke, and would expire
 		s.healthy(consumer{sync: true})
 		s.produce(s.client, s.record(0, "", block))
 		s.steadyTraffic(1)

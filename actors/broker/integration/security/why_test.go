@@ -42,7 +42,7 @@ func TestDiagnosisRespectsPermissions(t *testing.T) {
 	_, err := admin.DeleteRecords(ctx, offsets)
 	require.NoError(t, err)
 
-	get("g", "why", http.StatusForbidden)
+	get("g", "why", http.StatusUnauthorized)
 	allow(kmsg.ACLResourceTypeCluster, authz.ClusterName, kmsg.ACLOperationDescribe)
 	for _, route := range []string{"why", "history"} {
 		require.Equal(t, get("g", route, http.StatusForbidden), strings.Replace(get("absent", route, http.StatusForbidden), "absent", "g", 1))

@@ -7,6 +7,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+func TestStatusNamesTheMemberThatMustRevoke(t *testing.T) {
+	t.Parallel()
+	w := newConsumerWorld(t, Settings{})
+	a, _, _ := revoking(w)
+	require.Equal(t, a.id, w.c.Statuses(0)[0].Awaited)
+	a.beat()
+	require.Empty(t, w.c.Statuses(0)[0].Awaited)
+}
+
 // Goal: groups with members are told with the commits that are old, of the topics that
 // they read. Method: a state with one such group and one without members.
 func TestStandingsNameQuietCommits(t *testing.T) {

@@ -81,7 +81,7 @@ func TestNodeDescribesTopicsAndGroups(t *testing.T) {
 
 	n.chronik(t, "", "consume", "orders", "-g", "billing", "--until-end").ok(t)
 	require.Equal(t, []group.Info{{Group: "billing", State: "Empty", Type: "classic", ProtocolType: "consumer", Coordinator: 1}}, into[[]group.Info](t, n.chronik(t, "", "group", "list", "--json")))
-	require.Regexp(t, `^GROUP +STATE +TYPE +PROTOCOL +COORDINATOR\nbilling +Empty +classic +consumer +1\n$`,
+	require.Regexp(t, `^GROUP +STATE +TYPE +COORDINATOR +GROUP PROTOCOL\nbilling +Empty +consumer +1 +classic\n$`,
 		n.chronik(t, "", "group", "list").ok(t).out)
 	n.stop(t)
 }

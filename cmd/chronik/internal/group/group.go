@@ -47,11 +47,12 @@ func newList() *cobra.Command {
 	var f cli.ClientFlags
 	cmd := &cobra.Command{
 		Use: "list", Short: "List consumer groups", Aliases: []string{"ls"},
-		Long: `List consumer groups by name. The type is classic or consumer, as in the consumer
-setting group.protocol.
+		Long: `List consumer groups by name. TYPE is the protocol type of the members, such as
+consumer or connect. GROUP PROTOCOL is classic or consumer (KIP-848), as in the
+client setting group.protocol.
 
---json prints an array of objects with group, state, type, protocol_type, coordinator
-(the id of the broker that coordinates the group).`,
+--json prints an array of objects with group, state, protocol_type, coordinator
+(the id of the broker that coordinates the group) and type (the group protocol).`,
 		Example: `  chronik group list
   chronik group list --json | jq -r '.[] | select(.state == "Empty") | .group'`,
 		Args: cli.Args(cobra.NoArgs),
@@ -61,8 +62,8 @@ setting group.protocol.
 				if err != nil {
 					return cli.KafkaError(err, "")
 				}
-				return cli.PrintList(cmd, f.JSON, infos, []string{"group", "state", "type", "protocol", "coordinator"}, func(g Info) table.Row {
-					return table.Row{g.Group, g.State, g.Type, cli.OrNone(g.ProtocolType), g.Coordinator}
+				return cli.PrintList(cmd, f.JSON, infos, []string{"group", "state", "type", "coordinator", "group protocol"}, func(g Info) table.Row {
+					return table.Row{g.Group, g.State, g.ProtocolType, g.Coordinator, g.Type}
 				})
 			})
 		},

@@ -82,6 +82,7 @@ public final class Tools {
 
   private static void configs() {
     String cluster = "--entity-type brokers --entity-default", broker = "--entity-type brokers --entity-name 1", group = "--entity-type groups --entity-name g";
+    String topic = "--entity-type topics --entity-name orders", logger = "--entity-type broker-loggers --entity-name 1";
     ok("kafka-configs --alter " + cluster + " --add-config log.retention.ms=86400000,log.cleaner.backoff.ms=20000");
     ok("kafka-configs --describe " + cluster, "log.retention.ms=86400000 .*DYNAMIC_DEFAULT_BROKER_CONFIG:log.retention.ms=86400000");
     ok("kafka-configs --describe --entity-type topics --entity-name orders --all", " retention.ms=86400000 .*DYNAMIC_DEFAULT_BROKER_CONFIG");
@@ -91,6 +92,14 @@ public final class Tools {
     ok("kafka-configs --alter " + broker + " --delete-config log.cleaner.backoff.ms");
     ok("kafka-configs --describe --all " + broker, " log.cleaner.backoff.ms=20000 ");
     fails("kafka-configs --alter " + cluster + " --add-config log.retention.ms=soon", "log.retention.ms");
+    ok("kafka-configs --alter " + topic + " --add-config retention.ms=3600000,cleanup.policy=[compact,delete]");
+    ok("kafka-configs --describe " + topic, "DYNAMIC_TOPIC_CONFIG:retention.ms=3600000, DYNAMIC_DEFAULT_BROKER_CONFIG:log.retention.ms=86400000");
+    ok("kafka-configs --alter " + topic + " --delete-config retention.ms,cleanup.policy");
+    ok("kafka-configs --describe --entity-type brokers", "log.retention.ms=86400000");
+    ok("kafka-configs --alter " + logger + " --add-config root=DEBUG");
+    ok("kafka-configs --describe " + logger, "root=DEBUG");
+    fails("kafka-configs --alter " + logger + " --add-config root=LOUD", "LOUD");
+    ok("kafka-configs --alter " + logger + " --add-config root=INFO");
     ok("kafka-configs --alter " + group + " --add-config consumer.session.timeout.ms=50000");
     fails("kafka-configs --alter " + group + " --add-config consumer.session.timeout.ms=1", "consumer.session.timeout.ms");
     ok("kafka-configs --describe " + group, "consumer.session.timeout.ms=50000 .*DYNAMIC_GROUP_CONFIG");
@@ -113,6 +122,9 @@ public final class Tools {
       ok("kafka-configs --alter " + quota[0] + " --delete-config " + quota[1]);
       ok("kafka-configs --describe " + quota[0], "(?s)\\A(?!.*=5000)");
     }
+    ok("kafka-configs --alter --entity-type users --entity-name bob --add-config SCRAM-SHA-256=[password=a-long-secret]");
+    ok("kafka-configs --alter --entity-type users --entity-name bob --add-config consumer_byte_rate=7000");
+    ok("kafka-configs --describe --entity-type users", "'bob' are consumer_byte_rate=7000", "'bob' are SCRAM-SHA-256");
     fails("kafka-configs --alter --entity-type users --entity-name ann --add-config producer_byte_rate=-1", "InvalidRequestException");
   }
 

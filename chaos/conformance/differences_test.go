@@ -58,7 +58,7 @@ var differences = []*difference{
 }
 
 // unrecorded are APIs of which no answers of Kafka's are recorded: only brokers ask for them.
-var unrecorded = []protocol.APIKey{protocol.WriteTxnMarkers, protocol.UpdateFeatures, protocol.ListConfigResources}
+var unrecorded = []protocol.APIKey{protocol.WriteTxnMarkers}
 
 // hasNoSay tells if Kafka's answer is that of a broker in trouble, so that any other is as good.
 func hasNoSay(answer string) bool {

@@ -49,6 +49,7 @@ func TestHeartbeatErrorsChangeNothing(t *testing.T) {
 		"later epoch":         {func(r *q) { r.MemberEpoch = 3 }, codeFencedMemberEpoch},
 		"earlier epoch":       {func(r *q) { r.MemberEpoch = 1 }, codeFencedMemberEpoch},
 		"invalid expression":  {func(r *q) { r.SubscribedTopicRegex = new("(") }, codeInvalidRegex},
+		"costly expression":   {func(r *q) { r.SubscribedTopicRegex = new("(.*){1000}") }, codeInvalidRegex},
 		"large expression":    {func(r *q) { r.SubscribedTopicRegex = new(strings.Repeat("a{1000}", 17)) }, codeInvalidRegex},
 		"instance in use":     {func(r *q) { r.MemberID, r.InstanceID = "b", new("i") }, codeUnreleasedInstanceID},
 		"instance of another": {func(r *q) { r.MemberID, r.InstanceID, r.MemberEpoch = "b", new("i"), 2 }, codeFencedInstanceID},

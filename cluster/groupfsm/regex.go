@@ -11,6 +11,9 @@ const (
 	// maxRegexSize limits an expression's bytes, and its terms with repetitions expanded. The
 	// coordinator matches it against all topics within one decision.
 	maxRegexSize = 16 << 10
+	// operatorTerms is what an operator or a character class counts for. Unlike the characters of a
+	// literal, all of them can be active at every position of a name.
+	operatorTerms = 8
 	// regexPauseMs is the shortest time between two resolutions of an expression.
 	regexPauseMs = 1000
 )
@@ -58,7 +61,7 @@ func compileRegex(text string) (*regexp.Regexp, error) {
 }
 
 func regexTerms(re *syntax.Regexp) int {
-	n := 1
+	n := operatorTerms
 	if re.Op == syntax.OpLiteral {
 		n = len(re.Rune)
 	}

@@ -24,7 +24,7 @@ func (h *Handler) alterBrokerConfig(ctx context.Context, validateOnly bool, a *a
 	case res.err != nil:
 		return res
 	case a.name == "":
-		return h.setConfig(ctx, validateOnly, &metafsm.SetConfig{Resource: metafsm.ClusterDefaults, Set: set, Unset: unset, Replace: a.replace})
+		return asBrokerError(h.setConfig(ctx, validateOnly, &metafsm.SetConfig{Resource: metafsm.ClusterDefaults, Set: set, Unset: unset, Replace: a.replace}))
 	case !image.HasBrokerConfigs() && len(set) == 0:
 		return itemResult{}
 	case !image.HasBrokerConfigs():
@@ -75,7 +75,18 @@ func brokerValue(image *metafsm.Image, op *topicconfig.Op, forCluster bool) (str
 	if err == nil {
 		err = k.Check(value)
 	}
-	return value, invalidConfig(err)
+	if k.Type != topicconfig.List && (op.Kind == topicconfig.OpAppend || op.Kind == topicconfig.OpSubtract) {
+		return "", invalidConfig(err)
+	}
+	return value, asBrokerError(invalidConfig(err))
+}
+
+// asBrokerError replaces INVALID_CONFIG with the code that Kafka returns for an invalid broker value.
+func asBrokerError(res itemResult) itemResult {
+	if res.err != nil && res.err.Code == kerr.InvalidConfig.Code {
+		res.err = kerr.InvalidRequest
+	}
+	return res
 }
 
 // nearestBrokerKey returns a hint for an unknown broker key.

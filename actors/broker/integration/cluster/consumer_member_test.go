@@ -64,7 +64,9 @@ func (g *consumerGroup) describe() (d kadm.DescribedConsumerGroup) {
 	g.t.Helper()
 	brokertest.Eventually(g.t, func() bool {
 		groups, err := g.admin.DescribeConsumerGroups(g.ctx, "g")
-		d = groups["g"]
+		if d = groups["g"]; err != nil { // only an unsharded request makes franz-go forget a dead coordinator
+			_, _ = g.client.Request(g.ctx, &kmsg.HeartbeatRequest{Group: "g"})
+		}
 		return err == nil && !kerr.IsRetriable(d.Err)
 	})
 	return d

@@ -118,7 +118,7 @@ func TestConfigureBroker(t *testing.T) {
 	}
 	value := func(v string) *string { return &v }
 	require.NoError(t, alter(kadm.AlterConfig{Name: rate, Value: value("5000")}))
-	require.ErrorIs(t, alter(kadm.AlterConfig{Name: rate, Value: value("-1")}), kerr.InvalidConfig)
+	require.ErrorIs(t, alter(kadm.AlterConfig{Name: rate, Value: value("-1")}), kerr.InvalidRequest)
 	require.ErrorIs(t, alter(kadm.AlterConfig{Name: "listeners", Value: value("PLAINTEXT://:1")}), kerr.InvalidRequest)
 	require.NoError(t, b.Close(ctx))
 

@@ -425,7 +425,7 @@ func TestTransactionSettingsAreDynamic(t *testing.T) {
 		require.NoError(t, err)
 		return resp[0].Err
 	}
-	require.ErrorIs(t, set("0"), kerr.InvalidConfig)
+	require.ErrorIs(t, set("0"), kerr.InvalidRequest)
 	require.NoError(t, set("5000"))
 	brokertest.Eventually(t, func() bool { return initProducer(r, "x", 60_000).ErrorCode == kerr.InvalidTransactionTimeout.Code })
 	require.Zero(t, initProducer(r, "x", 5000).ErrorCode)

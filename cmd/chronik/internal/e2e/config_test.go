@@ -63,7 +63,7 @@ func TestConfigCommands(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"set retention.ms=1d":             "Did you mean log.retention.ms?",
-		"set num.partitions=0":            "INVALID_CONFIG",
+		"set num.partitions=0":            "INVALID_REQUEST",
 		"set --broker 1 num.partitions=3": "cannot be set for a single broker",
 		"describe --broker 7":             "broker 7",
 		"describe speed":                  `cluster has no config "speed"`,

@@ -201,7 +201,7 @@ func franz(ctx context.Context, t *testing.T, addr, mode string, fetched *atomic
 				break
 			}
 		}
-		cl.Flush(ctx) //nolint:errcheck // the test is over
+		cl.Flush(ctx) // the test is over
 		cl.Close()
 		if !again {
 			return

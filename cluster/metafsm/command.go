@@ -60,7 +60,7 @@ const (
 )
 
 // newCommand returns an empty command of a kind, or nil if there is none.
-func newCommand(k Kind) Command {
+func newCommand(k Kind) Command { //nolint:funlen // it is a table
 	switch k {
 	case KindInitCluster:
 		return &InitCluster{}

@@ -43,7 +43,7 @@ type Dynamic struct {
 }
 
 // With returns d with the stored values applied that this version understands.
-func (d Dynamic) With(stored iter.Seq2[string, string]) Dynamic { //nolint:gocritic // it returns a copy
+func (d Dynamic) With(stored iter.Seq2[string, string]) Dynamic {
 	for name, value := range stored {
 		if k, _ := LookupBroker(name); k.set != nil {
 			_ = k.set(&d, value) // A value from a newer version must not stop this one from serving.

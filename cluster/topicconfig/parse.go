@@ -54,7 +54,7 @@ func Parse(overrides map[string]*string) (Config, error) {
 func Resolve(overrides iter.Seq2[string, string]) Config { return defaults.With(overrides) }
 
 // With is like [Resolve], but starts from c.
-func (c Config) With(overrides iter.Seq2[string, string]) Config { //nolint:gocritic // it returns a copy
+func (c Config) With(overrides iter.Seq2[string, string]) Config {
 	for name, value := range overrides {
 		// A value from a newer version must not stop this one from serving.
 		_ = c.apply(name, value)

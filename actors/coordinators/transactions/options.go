@@ -52,7 +52,7 @@ func Props(opts Options) (runtime.Props, error) {
 }
 
 // ConfigOf returns the transaction settings that result from a node's dynamic settings.
-func ConfigOf(d topicconfig.Dynamic) txnfsm.Config { //nolint:gocritic // callers pass a result
+func ConfigOf(d topicconfig.Dynamic) txnfsm.Config {
 	c := txnfsm.Config{MaxTimeout: d.TxnMaxTimeout.Value, CleanupInterval: d.TxnCleanup.Value, IDExpiration: d.TxnIDExpiration.Value}
 	c.EnsureDefaults()
 	return c

@@ -59,7 +59,7 @@ func TestEveryDynamicKeyTakesEffect(t *testing.T) {
 	}
 }
 
-func keyEffects() map[string]effect { //nolint:funlen // it is a table
+func keyEffects() map[string]effect {
 	return map[string]effect{
 		"transaction.remove.expired.transaction.cleanup.interval.ms": {with: "transactional.id.expiration.ms"},
 		"transactional.id.expiration.ms": {show: func(k *keyTest) {
@@ -354,8 +354,8 @@ func (k *keyTest) write(topic string, r record) {
 
 // writeOld writes three records with one key, which are hours old and an hour apart.
 func (k *keyTest) writeOld(topic string) {
-	for _, hours := range []time.Duration{4, 3, 2} {
-		k.write(topic, record{key: "k", value: []byte("v"), age: hours * time.Hour})
+	for _, age := range []time.Duration{4 * time.Hour, 3 * time.Hour, 2 * time.Hour} {
+		k.write(topic, record{key: "k", value: []byte("v"), age: age})
 	}
 }
 

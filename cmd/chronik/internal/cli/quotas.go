@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,10 +24,7 @@ type QuotaInfo struct {
 
 // QuotaInfoOf returns an entry for JSON output.
 func QuotaInfoOf(e *quota.Entry) QuotaInfo {
-	info := QuotaInfo{make(map[string]*string), make(map[string]float64)}
-	for t, name := range e.Entity.Parts {
-		info.Entity[t] = name
-	}
+	info := QuotaInfo{maps.Collect(e.Entity.Parts), make(map[string]float64)}
 	for k := range quota.NumKeys {
 		if e.Limits[k] != 0 {
 			info.Quotas[k.String()] = e.Limits[k]

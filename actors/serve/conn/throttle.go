@@ -87,11 +87,12 @@ func (r *Request) Hold(d time.Duration) error {
 
 // admit applies [Options.Connect] to a new connection. It returns how long to hold the connection
 // before serving it, or false if it has taken over the connection to close it.
-func (s *Server) admit(nc net.Conn) (hold time.Duration, ok bool) {
+func (s *Server) admit(nc net.Conn) (time.Duration, bool) {
 	if s.opts.Connect == nil {
 		return 0, true
 	}
-	if hold, ok = s.opts.Connect(nc.RemoteAddr()); ok {
+	hold, ok := s.opts.Connect(nc.RemoteAddr())
+	if ok {
 		return hold, true
 	}
 	release := func() {

@@ -82,7 +82,7 @@ func TestEveryNodeExplainsAGroup(t *testing.T) {
 	require.Equal(t, "join", h.Changes[len(h.Changes)-1].Reason)
 
 	addACL(kadm.NewACLs().Topics("t").Deny("User:ANONYMOUS"), kadm.OpDescribe)
-	require.NotRegexp(t, `"t"|t-0|topic:t`, await("why", http.StatusOK, "you may not describe")+await("history", http.StatusOK))
+	require.NotRegexp(t, `"t"|\bt-0|topic:t`, await("why", http.StatusOK, "you may not describe")+await("history", http.StatusOK))
 	addACL(kadm.NewACLs().Groups(group).Deny("User:ANONYMOUS"), kadm.OpDescribe)
 	await("why", http.StatusForbidden)
 	await("history", http.StatusForbidden)

@@ -77,7 +77,7 @@ type leadership[T any] struct {
 	zeroMs    int64               // wall clock when the actor system's elapsed time was 0
 	waiting   map[uint64]*Request // by token; decided, but without a response yet
 	queues    map[string][]work   // by key; never empty
-	queued    int                 // total length of queues
+	queued    int                 // work in queues, except batched work, whose requests are in waiting
 	appends   map[uint64]inFlight // by token
 	confirms  confirmations
 	deadlines deadlines[T]

@@ -56,7 +56,9 @@ func (c *Coordinator[T]) EnqueueBatched(ctx *runtime.Context, key string, run, f
 
 func (c *Coordinator[T]) enqueue(ctx *runtime.Context, key string, w work) {
 	c.lead.queues[key] = append(c.lead.queues[key], w)
-	c.lead.queued++
+	if w.flush == nil {
+		c.lead.queued++
+	}
 	c.Resume(ctx, key)
 }
 
@@ -72,7 +74,9 @@ func (c *Coordinator[T]) Resume(ctx *runtime.Context, key string) {
 		} else {
 			l.queues[key] = queue[1:]
 		}
-		l.queued--
+		if w.flush == nil {
+			l.queued--
+		}
 		if w.request != nil {
 			c.machine.Decide(ctx, w.request)
 		} else {
